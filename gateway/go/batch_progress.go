@@ -18,7 +18,8 @@ func newBatchProgress(ops []Op) batchProgress {
 }
 
 // take records the results of one attempt. It returns a transient error if the batch should be resent.
-func (p batchProgress) take(results []Result, e effect) error {
+// With endsEarly, that is only if all its operations were refused.
+func (p batchProgress) take(results []Result, endsEarly bool) error {
 	var reason error
 	allRefused := true
 	for i := range results {
@@ -32,7 +33,7 @@ func (p batchProgress) take(results []Result, e effect) error {
 			reason = err
 		}
 	}
-	if e == unrepeatable && !allRefused {
+	if endsEarly && !allRefused {
 		return nil
 	}
 	return finalError(reason, false) // each operation keeps its own doubt

@@ -65,11 +65,14 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 	if r.timeout == 0 {
 		r.timeout = c.config.Timeout
 	}
-	one := &call{request: r, client: c}
-	err = one.runInTurn(ctx, read, len(r.body))
+	one, bytes := &call{request: r, client: c}, len(r.body)
+	if r.isShared {
+		bytes = 0
+	}
+	err = one.runInTurn(ctx, read, bytes)
 	// Too many large answers may have shared the link. Now that its size is known, this one can queue.
 	for i := 0; i < maxRestarts && isTransient(err) && ctx.Err() == nil && one.isWorthQueueing(); i++ {
-		bytes := one.cutBytes
+		bytes = one.cutBytes
 		one = &call{request: r, client: c}
 		err = one.runInTurn(ctx, read, bytes)
 	}
@@ -106,6 +109,9 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	defer c.client.uploadBytes.Add(-int64(len(c.body)))
 
 	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
+	if c.leavesSilent { // a short patience starts no second attempt, only the probes
+		c.patience = smaller(c.patience, c.wait+probeInterval)
+	}
 	c.answers = make(chan *attempt)
 	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
 	if err = c.run(ctx, read); c.unwind != nil {
@@ -256,7 +262,14 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 	if len(c.open) == 0 {
 		return 0
 	}
-	return left
+	if !c.leavesSilent {
+		return left
+	}
+	// Not before it counts as an outage, so the worker reports that jobs may have lost a try.
+	if c.client.nodes.isSilentAlone(c.open[0].node) && time.Since(c.startedAt) >= outageTime {
+		return 0
+	}
+	return smaller(left, minProbeInterval)
 }
 
 // isInProgress reports whether a live node has a reason not to answer yet: it holds a wait, or still receives the body.
@@ -282,7 +295,7 @@ func (c *call) isOnlySlow(a *attempt) bool {
 
 func (c *call) startAttempt(ctx context.Context) {
 	now := time.Now()
-	n, token := c.client.nodes.next(now, c.lastNode)
+	n, token := c.client.nodes.next(now, c.lastNode, c.preferred)
 	c.lastNode = n
 	c.attempts++
 	out := c.toHTTP(n, token, now.Sub(c.startedAt))
@@ -299,6 +312,7 @@ func (c *call) startAttempt(ctx context.Context) {
 // receive finishes an attempt that has its headers, or has failed.
 func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error) error {
 	c.forget(a)
+	a.timeLeft = larger(c.timeLeft(), c.minReplyTime())
 	succeeded := a.err == nil && a.StatusCode < http.StatusMultipleChoices
 	for _, other := range c.open {
 		// A node that is cut off from the others still answers probes. Only the comparison shows it.

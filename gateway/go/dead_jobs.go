@@ -3,34 +3,28 @@ package distrikv
 import (
 	"context"
 	"net/http"
+	"time"
 )
 
-// A DeadJob has used its tries, and was set aside.
+// A DeadJob was set aside.
 type DeadJob struct {
 	ID          string
 	Value       []byte
 	ContentType string
-}
-
-type deadPageJSON struct {
-	Items []struct {
-		entryJSON
-		ID string
-	}
-	Revived, Deleted int64
-	Cursor           string
+	// Error says why. It, Tries and DiedAt are zero if a node of release 0.8.0 has set the job aside.
+	Error  string
+	Tries  int
+	DiedAt time.Time
 }
 
 // EachDead calls fn for each dead job, page by page. It stops at the first error of fn, and returns it.
 func (q *Queue) EachDead(ctx context.Context, fn func(DeadJob) error) error {
-	return q.eachPage(ctx, q.deadRequest(http.MethodGet, harmless), func(page *deadPageJSON) error {
-		for _, item := range page.Items {
-			entry := item.toEntry()
-			if err := fn(DeadJob{item.ID, entry.Value, entry.ContentType}); err != nil {
-				return err
-			}
+	return q.eachJob(ctx, q.deadRequest(http.MethodGet, harmless), func(item *listedJobJSON, entry Entry) error {
+		job := DeadJob{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Error: item.Error, Tries: item.Tries}
+		if item.DiedAtMs != 0 {
+			job.DiedAt = time.UnixMilli(item.DiedAtMs)
 		}
-		return nil
+		return fn(job)
 	})
 }
 
@@ -65,7 +59,7 @@ func (q *Queue) changeOne(ctx context.Context, method, id string) error {
 }
 
 func (q *Queue) change(ctx context.Context, r request) (count int64, err error) {
-	err = q.eachPage(ctx, r, func(page *deadPageJSON) error {
+	err = q.eachPage(ctx, r, func(page *jobPageJSON) error {
 		count += page.Revived + page.Deleted
 		return nil
 	})
@@ -74,19 +68,4 @@ func (q *Queue) change(ctx context.Context, r request) (count int64, err error) 
 
 func (q *Queue) deadRequest(method string, e effect) request {
 	return q.request(method, "/v1/dead/", e)
-}
-
-func (q *Queue) eachPage(ctx context.Context, first request, visit func(*deadPageJSON) error) error {
-	for r := first; ; {
-		var page deadPageJSON
-		err := q.send(ctx, r, func(answer *reply) error { return readJSON(answer, &page) })
-		if err == nil {
-			err = visit(&page)
-		}
-		if err != nil || page.Cursor == "" {
-			return err
-		}
-		r = first
-		r.query.add("cursor", page.Cursor)
-	}
 }

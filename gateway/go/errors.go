@@ -10,7 +10,7 @@ import (
 // ErrUnknownOutcome.
 type Code string
 
-// The codes of the HTTP API, and three of the client's own.
+// The codes of the HTTP API, and five of the client's own.
 const (
 	ErrNotFound        Code = "not_found"        // the key does not exist
 	ErrConditionFailed Code = "condition_failed" // a condition does not hold, or a sum is out of bounds
@@ -32,6 +32,9 @@ const (
 	ErrLockLost        Code = "lock_lost"        // the lock is no longer held
 	ErrJobLost         Code = "job_lost"         // the job's receipt has ended
 	ErrClosed          Code = "closed"           // the client was closed
+
+	ErrTimeLimitExceeded Code = "time_limit_exceeded" // a job's handler has run for its TimeLimit
+	ErrHandlerStuck      Code = "handler_stuck"       // it has not returned 5 seconds later
 )
 
 func (c Code) Error() string { return "distrikv: " + string(c) }

@@ -4,16 +4,20 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 )
+
+const maxErrorTextBytes = 4 << 10
 
 // A jobState is what this process knows about a receipt.
 type jobState int
 
 const (
 	jobHeld    jobState = iota
-	jobSettled          // this Job has finished it, or given it back
+	jobSettled          // this Job has finished it, given it back or set it aside
 	jobLost
 )
 
@@ -30,21 +34,23 @@ type Job struct {
 	// Receipt lets another process finish this try, over HTTP or with [Client.JobOf].
 	Receipt string
 
-	client  *Client
-	deletes []Op
+	client   *Client
+	stopping <-chan struct{}
 
-	mu       sync.Mutex // guards the rest
-	state    jobState
-	settling int // running calls that end the receipt; an extension can see their effect before their reply
+	mu         sync.Mutex // guards the rest
+	state      jobState
+	settling   int           // running calls that end the receipt; an extension can see their effect before their reply
+	extending  chan struct{} // full while an extension runs; nil before the first
+	askedUntil time.Time     // the end of the hold that Extend has asked for; guarded by extending instead
 }
 
 // JobOf returns the job of a receipt. It has only ID and Receipt.
 func (c *Client) JobOf(receipt string) (*Job, error) {
-	id, deletes, err := parseReceipt(receipt)
+	id, _, err := parseReceipt(receipt)
 	if err != nil {
 		return nil, err
 	}
-	return &Job{ID: id, Receipt: receipt, client: c, deletes: deletes}, nil
+	return &Job{ID: id, Receipt: receipt, client: c}, nil
 }
 
 // readJob takes the reply to a take.
@@ -74,16 +80,42 @@ func (j *Job) Finish(ctx context.Context, ops ...Op) (err error) {
 // OpFinish is the operation of [Job.Finish], for [Client.Atomic] or a transaction. It runs before their other writes.
 func (j *Job) OpFinish() Op {
 	op := Op{typ: finishJobOp, job: j}.with(nil, 0)
-	if j == nil || j.deletes == nil { // or the other writes would commit without a finish
+	if j == nil || j.client == nil {
 		op.err = newError(ErrBadRequest, "the job has no receipt; get it from its queue, or with JobOf")
 	}
 	return op
 }
 
 // GiveBack returns the job to its queue, where it is due after the delay. This try stays used.
-func (j *Job) GiveBack(ctx context.Context, delay time.Duration) (err error) {
+func (j *Job) GiveBack(ctx context.Context, delay time.Duration) error {
+	return j.end(ctx, j.giveBackRequest("delay", delay))
+}
+
+// Snooze is like [Job.GiveBack], but this try is not counted. Use it to wait for something, such as a rate limit.
+func (j *Job) Snooze(ctx context.Context, delay time.Duration) error {
+	return j.end(ctx, j.giveBackRequest("snooze", delay))
+}
+
+// SetAside makes the job dead at once. The first 4 KiB of the text are kept with it, as [DeadJob.Error].
+func (j *Job) SetAside(ctx context.Context, text string) error {
+	return j.end(ctx, j.setAsideRequest(text))
+}
+
+func (j *Job) giveBackRequest(parameter string, delay time.Duration) request {
 	r := j.request(http.MethodPost)
-	r.query.add("delay", durationText(larger(delay, 0)))
+	r.query.add(parameter, durationText(larger(delay, 0)))
+	return r
+}
+
+func (j *Job) setAsideRequest(text string) request {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	r := j.request(http.MethodPost)
+	r.query, r.body = "dead=true", strings.ToValidUTF8(text[:smaller(len(text), maxErrorTextBytes)], "") // drops a cut character
+	return r
+}
+
+// end sends a request that ends the receipt, and whose repeat is refused.
+func (j *Job) end(ctx context.Context, r request) (err error) {
 	j.beginSettling()
 	defer func() { j.endSettling(err) }()
 	inDoubt, err := j.client.exchange(ctx, r, j.replyReader())
@@ -93,14 +125,42 @@ func (j *Job) GiveBack(ctx context.Context, delay time.Duration) (err error) {
 	return finalError(err, inDoubt)
 }
 
-// Extend makes the hold last for this time from now.
+// Extend makes the hold last for this time from now. [Queue.Work] does not shorten it.
 func (j *Job) Extend(ctx context.Context, hold time.Duration) error {
-	return j.extend(ctx, hold, j.client.config.Timeout)
+	return j.oneExtensionAtATime(ctx, func() error {
+		err := j.extend(ctx, hold, j.client.config.Timeout)
+		if err == nil || isAny(err, ErrUnknownOutcome) {
+			j.askedUntil = time.Now().Add(smaller(hold, maxHold))
+		}
+		return err
+	})
+}
+
+// renew is the worker's extension.
+func (j *Job) renew(ctx context.Context, hold, timeout time.Duration) error {
+	return j.oneExtensionAtATime(ctx, func() error { return j.extend(ctx, larger(hold, time.Until(j.askedUntil)), timeout) })
+}
+
+// oneExtensionAtATime keeps a shorter extension from overtaking a longer one.
+func (j *Job) oneExtensionAtATime(ctx context.Context, extend func() error) error {
+	j.mu.Lock()
+	if j.extending == nil {
+		j.extending = make(chan struct{}, 1)
+	}
+	j.mu.Unlock()
+	select {
+	case j.extending <- struct{}{}:
+		defer func() { <-j.extending }()
+		return extend()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (j *Job) extend(ctx context.Context, hold, timeout time.Duration) error {
 	r := j.request(http.MethodPost)
 	r.query.add("hold", durationText(hold))
+	r.setHeader("X-Worker", workerName())
 	r.timeout = timeout
 	err := j.client.send(ctx, r, j.replyReader())
 	j.mu.Lock()
@@ -108,6 +168,10 @@ func (j *Job) extend(ctx context.Context, hold, timeout time.Duration) error {
 	j.noteLossLocked(err)
 	return err
 }
+
+// Stopping returns a channel that is closed when the job's worker stops. The handler may still complete the job, or save
+// its progress and return an error. Outside of [Queue.Work], the channel is never closed.
+func (j *Job) Stopping() <-chan struct{} { return j.stopping }
 
 // Err returns ErrJobLost if a node has reported that the receipt has ended, unless this Job has ended it.
 func (j *Job) Err() error {

@@ -100,6 +100,10 @@ func (c *Client) atomicWithJobs(ctx context.Context, ops []Op, o *options, exact
 	if err != nil {
 		return nil, err
 	}
+	sent, origins, err := expandFinishes(named)
+	if err != nil {
+		return nil, err
+	}
 	for i := range ops {
 		if job := ops[i].job; job != nil {
 			job.beginSettling()
@@ -107,7 +111,6 @@ func (c *Client) atomicWithJobs(ctx context.Context, ops []Op, o *options, exact
 		}
 	}
 	var failure *Error
-	sent, origins := expandFinishes(named)
 	answers, err := c.atomic(ctx, sent, o, exactlyOnce)
 	if errors.As(err, &failure) && failure.Index >= 0 {
 		origin := origins[failure.Index]
@@ -131,7 +134,7 @@ func (c *Client) atomicWithJobs(ctx context.Context, ops []Op, o *options, exact
 
 // expandFinishes takes a batch that writes, and also returns the position in ops of each operation.
 // The deletes go before the other writes, which may need the quota that they free.
-func expandFinishes(ops []Op) (sent []Op, origins []int) {
+func expandFinishes(ops []Op) (sent []Op, origins []int, err error) {
 	add := func(origin int, parts ...Op) {
 		for _, op := range parts {
 			sent, origins = append(sent, op), append(origins, origin)
@@ -143,7 +146,11 @@ func expandFinishes(ops []Op) (sent []Op, origins []int) {
 	}
 	for i := firstWrite; i < len(ops); i++ {
 		if ops[i].typ == finishJobOp {
-			add(i, ops[i].job.deletes...)
+			_, deletes, err := parseReceipt(ops[i].job.Receipt)
+			if err != nil {
+				return nil, nil, err
+			}
+			add(i, deletes...)
 		}
 	}
 	for i := firstWrite; i < len(ops); i++ {
@@ -151,5 +158,5 @@ func expandFinishes(ops []Op) (sent []Op, origins []int) {
 			add(i, ops[i])
 		}
 	}
-	return sent, origins
+	return sent, origins, nil
 }

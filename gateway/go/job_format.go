@@ -17,7 +17,7 @@ import (
 const (
 	maxQueueNameBytes = 400
 	maxJobBytes       = 1 << 20
-	maxJobDelay       = 100 * 365 * 24 * time.Hour
+	maxJobDelay       = 50 * 365 * 24 * time.Hour
 	jobIDBytes        = 12
 	jobHashBytes      = 16
 	// How long a queue remembers the name of a job that was added with an idempotency key. It outlasts that key.

@@ -9,21 +9,21 @@ import (
 // Get reads a key, or returns ErrNotFound. It takes [FromReplica] and [InSession].
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	op := Op{typ: getOp, key: key}.with(opts, readKinds)
-	return existing(c.do(ctx, op, op.options))
+	return existing(c.doOrShare(ctx, op))
 }
 
 // Put stores a value, and returns its version. It takes [TTL], [KeepTTL] or [WithLease], and [ContentType].
 // Like every write, it also takes one condition such as [IfVersion], [IdempotencyKey] and [InSession].
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (Version, error) {
 	op := Op{typ: putOp, key: key, value: string(value)}.with(opts, writeKinds)
-	result, err := c.do(ctx, op, op.options)
+	result, err := c.doOrShare(ctx, op)
 	return result.Version, err
 }
 
 // Delete removes a key, and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, error) {
 	op := Op{typ: deleteOp, key: key}.with(opts, writeKinds)
-	result, err := c.do(ctx, op, op.options)
+	result, err := c.doOrShare(ctx, op)
 	return err == nil && !result.Missing, err
 }
 
@@ -31,14 +31,14 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, 
 // It takes [Min], [Max], and a [TTL] for a new counter.
 func (c *Client) Increment(ctx context.Context, key string, by int64, opts ...Option) (int64, error) {
 	op := Op{typ: incrementOp, key: key, by: by}.with(opts, writeKinds)
-	result, err := c.do(ctx, op, op.options)
+	result, err := c.doOrShare(ctx, op)
 	return result.Counter, err
 }
 
 // Touch changes a key's expiry, and returns its new version or ErrNotFound. It needs [TTL] or [WithLease].
 func (c *Client) Touch(ctx context.Context, key string, opts ...Option) (Version, error) {
 	op := Op{typ: touchOp, key: key}.with(opts, writeKinds)
-	entry, err := existing(c.do(ctx, op, op.options))
+	entry, err := existing(c.doOrShare(ctx, op))
 	return entry.Version, err
 }
 
@@ -136,7 +136,11 @@ func (op *Op) readReply(r *reply) (Result, error) {
 	if r.StatusCode == http.StatusNotFound && r.reportedError().Code == ErrNotFound {
 		return Result{Entry: Entry{Key: op.key}, Missing: true}, nil
 	}
-	version, err := ParseVersion(r.header("Etag"))
+	var version Version
+	var err error
+	if etag := r.header("Etag"); etag != "" || r.StatusCode != http.StatusNoContent { // a delete has none, and an error is costly
+		version, err = ParseVersion(etag)
+	}
 	if r.StatusCode >= http.StatusMultipleChoices || err != nil && r.StatusCode != http.StatusNoContent {
 		return Result{}, r.failure()
 	}

@@ -106,6 +106,9 @@ func (l *Lease) revoke() error {
 
 // cleanUp runs work to its end. The context limits only how long the caller waits for it.
 func cleanUp(ctx context.Context, work func() error) error {
+	if ctx.Done() == nil {
+		return work()
+	}
 	done := make(chan error, 1)
 	go func() { done <- work() }()
 	select {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,4 +49,47 @@ func TestAFencedWriteReportsOnlyARealLoss(t *testing.T) {
 		is(t, errorOf(client.Atomic(ctx, []distrikv.Op{lock.Check(), distrikv.OpPut(key+"data", nil)})), distrikv.ErrConditionFailed, distrikv.ErrLockLost)
 		is(t, client.Transact(ctx, func(tx *distrikv.Tx) error { tx.Add(lock.Check()); return nil }), distrikv.ErrConditionFailed, distrikv.ErrLockLost)
 	}
+}
+
+func TestALockTakesFiveRequestsAndItsReleaseAnswersItsWait(t *testing.T) {
+	t.Parallel()
+	const locks = 5
+	waiting, deleted, ended := make(chan bool), make(chan bool), make(chan bool, 1)
+	var isAnswered atomic.Bool
+	wait := func(w http.ResponseWriter, r *http.Request) {
+		waiting <- true
+		select {
+		case <-deleted:
+			refuse(404, "not_found")(w, r)
+		case <-r.Context().Done():
+			ended <- true
+		}
+	}
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodGet:
+			wait(w, r)
+		case r.Method != http.MethodDelete:
+			answer(201, "id")(w, r)
+		case r.URL.Path == "/v1/leases/id" || !isAnswered.Load():
+			answer(204, "")(w, r)
+		default:
+			select {
+			case deleted <- true:
+			case <-ended:
+				t.Error("the wait was cancelled before the release")
+			}
+			answer(204, "")(w, r)
+		}
+	})
+	c := newClient(t, distrikv.Config{}, node.URL)
+	for i := 1; i <= locks; i++ {
+		isAnswered.Store(i < locks)
+		lock := must(c.Lock(ctx, "k", distrikv.TTL(time.Hour)))
+		<-waiting
+		is(t, lock.Unlock(ctx), nil)
+		is(t, lock.Context().Err(), context.Canceled)
+	}
+	<-ended // the last wait has had no answer
+	equal(t, node.requests.Load(), 5*locks)
 }

@@ -25,7 +25,7 @@ var (
 type lineage struct {
 	ID      string
 	Version uint64
-	Folders []keeperFolder `json:"keeper_folders"` // nil if the node's release reports none
+	Folders []keeperFolder `json:"keeper_folders"`
 }
 
 type keeperFolder struct {
@@ -46,7 +46,7 @@ func (k *knownCluster) admit(reported lineage) error {
 	if err := k.newest.checkMember(reported); err != nil {
 		return err
 	}
-	if k.newest.Folders == nil || reported.Folders != nil && reported.Version > k.newest.Version {
+	if reported.Version > k.newest.Version {
 		k.newest = reported
 	}
 	return nil
@@ -58,9 +58,9 @@ func (l lineage) checkMember(other lineage) error {
 	switch {
 	case l.ID != "" && other.ID != l.ID:
 		return errForeign
-	case other.Folders != nil && len(other.Folders) == 0:
+	case len(other.Folders) == 0:
 		return errStarting
-	case l.Folders == nil || other.Folders == nil || l.sharesFolderWith(other):
+	case l.ID == "" || l.sharesFolderWith(other):
 		return nil
 	case other.reachesBackTo(l) || l.reachesBackTo(other):
 		return errForeign

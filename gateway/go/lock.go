@@ -22,6 +22,8 @@ type Lock struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	stopFollowing context.CancelFunc // ends the wait for a change of the key
+
 	release    sync.Once
 	releaseErr error
 
@@ -34,10 +36,12 @@ type Lock struct {
 func newLock(key string, token Version, lease *Lease) *Lock {
 	l := &Lock{client: lease.client, key: key, token: token, version: token, lease: lease}
 	l.ctx, l.cancel = context.WithCancel(lease.ctx)
+	following, stop := context.WithCancel(l.client.lifetime)
+	l.stopFollowing = stop
 	lease.mu.Lock()
 	lease.onDoubt = l.lose
 	lease.mu.Unlock()
-	go l.followKey()
+	go l.followKey(following)
 	go l.followLease()
 	return l
 }
@@ -109,6 +113,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	l.lease.stop()
 	return cleanUp(ctx, func() error {
 		l.release.Do(func() {
+			defer l.stopFollowing()
 			_, l.releaseErr = l.client.do(context.Background(), OpDelete(l.key, IfVersion(l.currentVersion())), &options{isForLock: true, pool: urgentPool})
 			if isAny(l.releaseErr, ErrConditionFailed) {
 				l.releaseErr = newError(ErrLockLost, "the lock was lost before its release")
@@ -165,6 +170,11 @@ func (l *Lock) end(loss error) {
 	if l.loss == nil {
 		l.loss = loss
 		l.cancel()
+		// The release answers the wait, whereas cancelling it would cost its connection. Another transport may have
+		// none left for the release.
+		if loss != errReleased || l.client.config.Transport != nil {
+			l.stopFollowing()
+		}
 	}
 }
 
@@ -182,15 +192,16 @@ func (l *Lock) observe(entry Entry, known Version) {
 	}
 }
 
-func (l *Lock) followKey() {
+func (l *Lock) followKey(following context.Context) {
 	var refused refusals
 	for l.ctx.Err() == nil {
 		known, started := l.currentVersion(), time.Now()
-		entry, err := l.client.Wait(l.ctx, l.key, known)
+		entry, err := l.client.Wait(following, l.key, known)
 		if time.Since(started) > refusalGrace { // the wait was accepted, so an earlier refusal has not lasted
 			refused = refusals{}
 		}
 		switch {
+		case l.ctx.Err() != nil: // lost or released meanwhile
 		case refused.isDefinite(err):
 			l.lose(err)
 		case err == nil || isAny(err, ErrNotFound):

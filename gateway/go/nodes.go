@@ -109,7 +109,8 @@ func (s *nodeSet) setLocked(all []*node, token string) error {
 
 // next takes the healthiest node, and prefers any to the one that the call has just tried. Among equals it takes the
 // least busy ones in turn, so a node that freezes cannot collect all turns before anybody notices.
-func (s *nodeSet) next(now time.Time, justTried *node) (chosen *node, token string) {
+// The preferred node, which may be nil, goes before them all while it is healthy.
+func (s *nodeSet) next(now time.Time, justTried, preferred *node) (chosen *node, token string) {
 	const healthy, avoided, late, tried, silent = 0, 1, 2, 3, 4
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,12 +128,27 @@ func (s *nodeSet) next(now time.Time, justTried *node) (chosen *node, token stri
 		case now.Before(n.avoidUntil):
 			rank = avoided
 		}
+		if rank == healthy && n == preferred {
+			return n, s.token
+		}
 		// A node that refuses at once looks idle, so this holds only for healthy ones.
 		if rank < best || rank == healthy && n.unanswered.Load() < chosen.unanswered.Load() {
 			chosen, best, s.last = n, rank, i
 		}
 	}
 	return chosen, s.token
+}
+
+// withAddress takes a host and port, and returns nil if no node has them.
+func (s *nodeSet) withAddress(address string) *node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.all {
+		if n.url.Host == address {
+			return n
+		}
+	}
+	return nil
 }
 
 // hasOtherThan ignores silent nodes.
@@ -182,6 +198,19 @@ func (s *nodeSet) isAlive(n *node) bool {
 	defer s.mu.Unlock()
 	s.probeLocked(n, probeInterval)
 	return !n.silent
+}
+
+// isSilentAlone reports whether the node has just failed a probe, and another has just answered one. If none answers,
+// the client's own link may have stalled. It starts the probes that are due.
+func (s *nodeSet) isSilentAlone(n *node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	anyAnswers := false
+	for _, one := range s.all {
+		s.probeLocked(one, probeInterval)
+		anyAnswers = anyAnswers || !one.silent && !one.probing
+	}
+	return anyAnswers && n.silent && !n.probing
 }
 
 func (s *nodeSet) probeLocked(n *node, interval time.Duration) {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Forever is a duration without an end, for [TTL] and [RetryFor].
+// Forever is a duration without an end, for [TTL], [RetryFor], [TimeLimit] and [GracePeriod].
 const Forever time.Duration = math.MaxInt64
 
 // An Option changes one call or operation. One that does not apply there, or that conflicts with another, causes
@@ -51,11 +51,14 @@ const (
 	kindConcurrency
 	kindRetryDelay
 	kindOnError
+	kindTimeLimit
+	kindGracePeriod
 
 	readKinds  = kindReplica | kindSession
 	writeKinds = kindIdempotency | kindSession
 	rangeKinds = kindStart | kindEnd
 	takeKinds  = kindHold | kindTries
+	workKinds  = takeKinds | kindConcurrency | kindRetryDelay | kindOnError | kindTimeLimit | kindGracePeriod
 )
 
 // options holds most values as the HTTP API takes them.
@@ -77,6 +80,7 @@ type options struct {
 	pool      pool
 	timeout   time.Duration
 	isForLock bool // the write is idempotent and committed, whatever the client's settings are
+	isShared  bool // the batch has the calls of several callers
 }
 
 // noOptions is shared, and never changes.
@@ -106,7 +110,7 @@ func parseOptions(call string, allowed optionKind, given []Option) (*options, er
 func (o *options) has(kind optionKind) bool { return o.given&kind != 0 }
 
 func (o *options) applyTo(r *request) {
-	r.session, r.pool, r.timeout = o.session, o.pool, o.timeout
+	r.session, r.pool, r.timeout, r.isShared = o.session, o.pool, o.timeout, o.isShared
 	r.lane.fromReplica = o.read != "" && !r.lane.isWrite
 }
 

@@ -18,12 +18,25 @@ type Queue struct {
 
 // QueueStatus counts the jobs of a queue.
 type QueueStatus struct {
-	// Ready jobs are due and not held. Dead ones have used their tries.
+	// Ready jobs are due and not held. Dead ones were set aside.
 	Ready, Held, Delayed, Dead int64
 	// OldestAge is the age of the oldest job that is due or held, or zero.
 	OldestAge time.Duration
 	// Capped is true if a count has stopped at 10,000.
 	Capped bool
+	// Paused is true between [Queue.Pause] and [Queue.Resume].
+	Paused bool
+}
+
+type queueStatusJSON struct {
+	QueueStatus
+	Name        string
+	OldestAgeMs int64 `json:"oldest_age_ms"`
+}
+
+func (j queueStatusJSON) toStatus() QueueStatus {
+	j.OldestAge = time.Duration(j.OldestAgeMs) * time.Millisecond
+	return j.QueueStatus
 }
 
 // Queue returns the job queue with a name such as "shop/mail". It needs no creation. If the name is invalid,
@@ -92,34 +105,51 @@ func (q *Queue) TryTake(ctx context.Context, opts ...Option) (*Job, error) {
 
 // take makes one call, and returns nil if no job was due. It is not resent once it may have arrived, because it could hold two jobs.
 func (q *Queue) take(ctx context.Context, o *jobOptions, waits bool) (job *Job, err error) {
-	c, r := q.client, q.request(http.MethodPost, "/v1/take/", unrepeatable)
-	r.query.add("hold", durationText(o.hold))
-	r.query.add("tries", strconv.Itoa(o.tries))
+	r := q.takeRequest(o)
 	if waits {
-		c.openWaits.Add(1)
-		defer c.openWaits.Add(-1)
-		if r.waits, r.pool = true, waitPool; c.hasQueues.Load() { // the first answer must come at once, see waitFor
-			r.wait = larger(lockSlice, c.stretched(keySlice))
-		}
+		defer q.client.letWait(&r, lockSlice)()
 	}
 	err = q.send(ctx, r, func(answer *reply) (err error) {
 		if answer.StatusCode != http.StatusNoContent {
-			job, err = c.readJob(answer)
+			job, err = q.client.readJob(answer)
 		}
 		return err
 	})
 	return job, err
 }
 
+func (q *Queue) takeRequest(o *jobOptions) request {
+	r := q.request(http.MethodPost, "/v1/take/", unrepeatable)
+	r.query.add("hold", durationText(o.hold))
+	r.query.add("tries", strconv.Itoa(o.tries))
+	r.setHeader("X-Worker", workerName())
+	return r
+}
+
+// letWait makes a take wait for at least this time. Call the result when the take has ended.
+func (c *Client) letWait(r *request, slice time.Duration) (ended func()) {
+	c.openWaits.Add(1)
+	if r.waits, r.pool = true, waitPool; slice > 0 && c.hasQueues.Load() { // the first answer must come at once, see waitFor
+		r.wait = larger(slice, c.stretched(keySlice))
+	}
+	return func() { c.openWaits.Add(-1) }
+}
+
 // Status counts the queue's jobs.
 func (q *Queue) Status(ctx context.Context) (QueueStatus, error) {
-	var body struct {
-		QueueStatus
-		OldestAgeMs int64 `json:"oldest_age_ms"`
-	}
+	var body queueStatusJSON
 	err := q.send(ctx, q.request(http.MethodGet, "/v1/queues/", harmless), func(answer *reply) error { return readJSON(answer, &body) })
-	body.OldestAge = time.Duration(body.OldestAgeMs) * time.Millisecond
-	return body.QueueStatus, err
+	return body.toStatus(), err
+}
+
+// Pause keeps all workers from taking the queue's jobs, until [Queue.Resume]. Adds and running jobs go on.
+func (q *Queue) Pause(ctx context.Context) error { return q.setPause(ctx, http.MethodPut) }
+
+// Resume ends a pause, if there is one.
+func (q *Queue) Resume(ctx context.Context) error { return q.setPause(ctx, http.MethodDelete) }
+
+func (q *Queue) setPause(ctx context.Context, method string) error {
+	return q.send(ctx, q.request(method, "/v1/paused/", idempotent), func(answer *reply) error { return answer.expect(http.StatusNoContent) })
 }
 
 func (q *Queue) request(method, route string, e effect) request {
@@ -151,7 +181,7 @@ func (c *Client) checkingRoute(read func(*reply) error) func(*reply) error {
 		if refusing[answer.node] = true; !c.hasQueues.Load() && c.nodes.areAllAmong(refusing) {
 			code = ErrBadRequest
 		}
-		return newError(code, "%v does not serve job queues: a proxy blocks their routes, or it runs a release before 0.8.0", answer.node.url)
+		return newError(code, "%v does not serve job queues: a proxy blocks their routes, or it runs an older release", answer.node.url)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path"
 	"reflect"
 	"strings"
@@ -38,6 +39,18 @@ func counts(queue *distrikv.Queue) distrikv.QueueStatus {
 	status := must(queue.Status(ctx))
 	status.OldestAge = 0
 	return status
+}
+
+func deadJobs(t *testing.T, queue *distrikv.Queue) (jobs []distrikv.DeadJob) {
+	t.Helper()
+	is(t, queue.EachDead(ctx, func(job distrikv.DeadJob) error { jobs = append(jobs, job); return nil }), nil)
+	return jobs
+}
+
+func jobsIn(t *testing.T, queue *distrikv.Queue, state distrikv.JobState) (jobs []distrikv.ListedJob) {
+	t.Helper()
+	is(t, queue.Jobs(ctx, state, func(job distrikv.ListedJob) error { jobs = append(jobs, job); return nil }), nil)
+	return jobs
 }
 
 // takenTwice returns a job whose hold has expired, and its next try.
@@ -189,14 +202,17 @@ func TestLostRepliesRepeatAFinishAndAGiveBackButNoTake(t *testing.T) {
 
 func TestDeadJobsAreListedRevivedAndDropped(t *testing.T) {
 	queue, once := client.Queue(ownPrefix(t)+"q"), distrikv.Tries(1)
-	var want, listed []distrikv.DeadJob
+	var want []distrikv.DeadJob
 	for _, value := range []string{"", "text", "\xff", "last"} {
 		id := must(queue.Add(ctx, []byte(value), distrikv.ContentType("a/b")))
 		want = append(want, distrikv.DeadJob{ID: id, Value: []byte(value), ContentType: "a/b"})
 		is(t, must(queue.TryTake(ctx, once)).GiveBack(ctx, 0), nil)
 		is(t, errorOf(queue.TryTake(ctx, once)), distrikv.ErrNotFound)
 	}
-	is(t, queue.EachDead(ctx, func(job distrikv.DeadJob) error { listed = append(listed, job); return nil }), nil)
+	listed := deadJobs(t, queue)
+	for i := range listed {
+		want[i].Error, want[i].Tries, want[i].DiedAt = listed[i].Error, 1, listed[i].DiedAt
+	}
 	equal(t, listed, want)
 	is(t, queue.EachDead(ctx, func(distrikv.DeadJob) error { return io.EOF }), io.EOF)
 	is(t, queue.Drop(ctx, ""), distrikv.ErrBadRequest)
@@ -210,6 +226,68 @@ func TestDeadJobsAreListedRevivedAndDropped(t *testing.T) {
 	eventually(t, "the job is dead again", func() bool { _, _ = queue.TryTake(ctx, once, longHold); return counts(queue).Dead == 1 })
 	equal(t, must(queue.DropAll(ctx)), 1)
 	equal(t, counts(queue), distrikv.QueueStatus{Held: 2})
+}
+
+func TestASnoozeUsesNoTryAndSetAsideKeepsWhatFitsOfItsText(t *testing.T) {
+	queue, started := client.Queue(ownPrefix(t)+"q"), time.Now().Add(-time.Millisecond)
+	must(queue.Add(ctx, nil))
+	snoozed := must(queue.TryTake(ctx, longHold))
+	is(t, snoozed.Snooze(ctx, -time.Second), nil)
+	is(t, snoozed.SetAside(ctx, ""), distrikv.ErrJobLost)
+	job := must(queue.TryTake(ctx, longHold))
+	is(t, job.SetAside(ctx, "\xff"+strings.Repeat("é", 3000)), nil)
+	dead := deadJobs(t, queue)[0]
+	equal(t, []any{job.Try, dead.Tries, dead.Error, dead.DiedAt.After(started)}, []any{1, 1, "\ufffd" + strings.Repeat("é", 2046), true})
+}
+
+func TestJobsAreListedByState(t *testing.T) {
+	queue := client.Queue(ownPrefix(t) + "q")
+	heldID := must(queue.Add(ctx, nil))
+	must(queue.TryTake(ctx, longHold))
+	readyID := must(queue.Add(ctx, []byte("\xff"), distrikv.ContentType("a/b")))
+	delayedID := must(queue.Add(ctx, nil, distrikv.Delay(time.Hour)))
+	ready, held, delayed := jobsIn(t, queue, distrikv.JobsReady), jobsIn(t, queue, distrikv.JobsHeld)[0], jobsIn(t, queue, distrikv.JobsDelayed)[0]
+	equal(t, ready, []distrikv.ListedJob{{ID: readyID, Value: []byte("\xff"), ContentType: "a/b", DueAt: ready[0].DueAt}})
+	equal(t, []any{held.ID, held.Tries, held.Worker, held.HoldLeft > time.Minute}, []any{heldID, 1, fmt.Sprint(must(os.Hostname()), ":", os.Getpid()), true})
+	equal(t, []any{delayed.ID, delayed.DueAt.Sub(ready[0].DueAt) >= time.Hour}, []any{delayedID, true})
+	is(t, queue.Jobs(ctx, distrikv.JobsReady, func(distrikv.ListedJob) error { return io.EOF }), io.EOF)
+	is(t, queue.Jobs(ctx, "dead", nil), distrikv.ErrBadRequest)
+}
+
+func TestQueuesArePausedAndListed(t *testing.T) {
+	prefix := ownPrefix(t) + "50% é/"
+	paused, other := client.Queue(prefix+"a"), client.Queue(prefix+"b/c")
+	must(paused.Add(ctx, nil))
+	must(other.Add(ctx, nil, distrikv.Delay(time.Hour)))
+	is(t, paused.Pause(ctx), nil)
+	is(t, errorOf(paused.TryTake(ctx)), distrikv.ErrNotFound)
+	want := []distrikv.ListedQueue{{Name: prefix + "a", QueueStatus: distrikv.QueueStatus{Ready: 1, Paused: true}},
+		{Name: prefix + "b/c", QueueStatus: distrikv.QueueStatus{Delayed: 1}}}
+	equal(t, counts(paused), want[0].QueueStatus)
+	for _, folder := range []string{prefix, strings.TrimSuffix(prefix, "/")} {
+		list := must(client.Queues(ctx, folder))
+		list.Queues[0].OldestAge = 0
+		equal(t, list, distrikv.QueueList{Queues: want})
+	}
+	equal(t, len(must(client.Queues(ctx, "")).Queues) >= 2, true)
+	equal(t, must(client.Queues(ctx, prefix+"none/")), distrikv.QueueList{})
+	is(t, paused.Resume(ctx), nil)
+	must(paused.Take(within(t, patience)))
+
+	cut := newFakeNode(t, answer(200, `{"queues":[],"incomplete":"why"}`))
+	equal(t, must(newClient(t, distrikv.Config{}, cut.URL).Queues(ctx, "")).Incomplete, "why")
+}
+
+func TestADelayThatIsATimestampIsRefused(t *testing.T) {
+	queue, timestamp := client.Queue(ownPrefix(t)+"q"), time.Duration(time.Now().UnixNano())
+	must(queue.Add(ctx, nil, distrikv.Delay(49*365*24*time.Hour)))
+	must(queue.Add(ctx, nil, distrikv.Delay(0)))
+	job := must(queue.TryTake(ctx, longHold))
+	for _, err := range []error{errorOf(queue.Add(ctx, nil, distrikv.Delay(timestamp))), job.GiveBack(ctx, timestamp), job.Snooze(ctx, timestamp)} {
+		is(t, err, distrikv.ErrBadRequest)
+		equal(t, strings.Contains(err.Error(), "timestamp"), true)
+	}
+	equal(t, counts(queue), distrikv.QueueStatus{Held: 1, Delayed: 1})
 }
 
 func TestDeadJobsFollowTheCursor(t *testing.T) {
@@ -245,6 +323,7 @@ func TestAQueueRefusesBadNamesSizesAndOptions(t *testing.T) {
 		errorOf(queue.Add(ctx, nil, distrikv.TTL(time.Hour))), errorOf(queue.Add(ctx, nil, distrikv.Delay(distrikv.Forever))),
 		errorOf(queue.Take(ctx, distrikv.Hold(30))), errorOf(queue.Take(ctx, distrikv.Tries(0))), errorOf(queue.Take(ctx, distrikv.Concurrency(2))),
 		queue.Work(ctx, nil), queue.Work(ctx, succeed, distrikv.Concurrency(0)), queue.Work(ctx, succeed, distrikv.RetryDelay(time.Hour, time.Second)),
+		queue.Work(ctx, succeed, distrikv.TimeLimit(-1)), queue.Work(ctx, succeed, distrikv.GracePeriod(-1)),
 		errorOf(client.JobOf("../kv/key")), errorOf(client.JobOf(job.Receipt + "x")), job.Extend(ctx, 0),
 		errorOf(client.Batch(ctx, []distrikv.Op{job.OpFinish()})), errorOf(client.Atomic(ctx, []distrikv.Op{new(distrikv.Job).OpFinish()})),
 	} {

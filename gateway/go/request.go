@@ -35,8 +35,11 @@ type request struct {
 	pool           pool
 	lane           lane
 	key            string // one of those that it needs, if any
+	preferred      *node  // nil if any is as good
 	isStream       bool   // the body of a success is left unread
 	isNeverResent  bool   // by net/http, which resends a GET on each idle connection that hangs up
+	isShared       bool   // by small calls, which must not queue behind transfers
+	leavesSilent   bool   // it is unrepeatable, but fails as soon as its node is silent and another is not
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards
 	wait   time.Duration

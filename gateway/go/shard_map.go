@@ -21,11 +21,19 @@ const (
 // A shardID is a shard's position in the topology, from 1. Those between manyShards and allShards are guesses.
 type shardID uint16
 
-// A shardMap finds the lane of a call. It only decides which calls wait for each other, so it may be stale or empty.
+// A shardMap finds the lane of a call. It only decides which calls wait for each other, and which node a worker tries
+// first, so it may be stale or empty.
 type shardMap struct {
 	owners     atomic.Pointer[[slotCount]shardID]
+	primaries  atomic.Pointer[primaries]
 	count      atomic.Int32 // zero without a topology
 	freshUntil atomic.Pointer[time.Time]
+	learnedAt  atomic.Pointer[time.Time]
+}
+
+type primaries struct {
+	version   uint64
+	addresses map[shardID]string // of their HTTP ports
 }
 
 // tagOf returns the part of a key that decides its slot, or "" if the whole key does.
@@ -92,21 +100,65 @@ func (m *shardMap) laneOfScan(prefix string) (l lane) {
 
 // learn takes the body of /v1/topology, and ignores any other.
 func (m *shardMap) learn(content []byte) {
-	var topology struct{ Shards []struct{ Slots [][2]uint } }
+	var topology struct {
+		Version uint64
+		Nodes   []struct{ Name, HTTP string }
+		Shards  []struct {
+			Primary string
+			Slots   [][2]uint
+		}
+	}
 	if json.Unmarshal(content, &topology) != nil || len(topology.Shards) == 0 {
 		return
 	}
-	owners, until := new([slotCount]shardID), time.Now().Add(shardMapAge)
+	now := time.Now()
+	owners, until := new([slotCount]shardID), now.Add(shardMapAge)
+	addresses, learned := map[string]string{}, &primaries{topology.Version, map[shardID]string{}}
+	for _, n := range topology.Nodes {
+		addresses[n.Name] = n.HTTP
+	}
 	for i, shard := range topology.Shards {
+		learned.addresses[shardID(i+1)] = addresses[shard.Primary]
 		for _, slots := range shard.Slots {
 			for slot := slots[0]; slot <= slots[1] && slot < slotCount; slot++ {
 				owners[slot] = shardID(i + 1)
 			}
 		}
 	}
+	if known := m.primaries.Load(); known == nil || known.version <= learned.version { // a node that is cut off still names itself
+		m.primaries.Store(learned)
+	}
 	m.owners.Store(owners)
 	m.count.Store(int32(len(topology.Shards)))
 	m.freshUntil.Store(&until)
+	m.learnedAt.Store(&now)
+}
+
+// knowsShards reports whether the map is recent, and keeps it so. An old one lasts as long as reading the next may take.
+func (c *Client) knowsShards() bool {
+	learnedAt := c.shards.learnedAt.Load()
+	if learnedAt == nil {
+		return false
+	}
+	age := time.Since(*learnedAt)
+	if age >= shardMapAge {
+		c.refreshShards()
+	}
+	return age < shardMapAge+c.nodes.probeTimeout
+}
+
+// primaryOf returns nil unless the primary of the key's shard is known, and is one of several nodes of the client.
+func (c *Client) primaryOf(key string) *node {
+	known := c.shards.primaries.Load()
+	if known == nil {
+		return nil
+	}
+	n := c.nodes.withAddress(known.addresses[c.shards.owner(slotOf(key))])
+	if n == nil || !c.nodes.hasOtherThan(n) {
+		return nil
+	}
+	c.refreshShards()
+	return n
 }
 
 // refreshShards reads the topology in the background if the map is old, but at most once a second.
@@ -116,7 +168,7 @@ func (c *Client) refreshShards() {
 		return
 	}
 	go func() {
-		n, token := c.nodes.next(time.Now(), nil)
+		n, token := c.nodes.next(time.Now(), nil, nil)
 		c.shards.learn(c.nodes.ask(n, topologyPath, token).content)
 	}()
 }

@@ -2,143 +2,212 @@ package distrikv
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"runtime/debug"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// A worker is one call of Work.
+// Finishes that come while this many requests of finishes are unanswered share the next one.
+const maxFinishRequests = 2
+
+// The time to give back the jobs of handlers that ignore the end of the grace period.
+const lastRequestTime = time.Second
+
+// A worker is one call of Work. Each of its slots is free, promised to a request, or has a job.
 type worker struct {
 	*jobOptions
 	queue   *Queue
 	handler func(context.Context, *Job) error
+
+	free      chan struct{} // has an element for each free slot
+	succeeded chan *jobTry  // their slots pass to the request that finishes them
+
+	caller     context.Context
+	stopping   context.Context // ends with the caller's, or with a failure
+	stop       context.CancelFunc
+	graceEnded chan struct{}   // nil without a grace period
+	lasting    context.Context // has the caller's values, and ends only soon after the grace period
+	handling   context.Context // has them too, but ends with the client
+
+	failOnce sync.Once
+	failure  error
+	outage   outage
+	lapses   atomic.Int32  // holds whose extension is failing
+	lapsed   chan struct{} // signals a new one
+	lastNode atomic.Pointer[node]
 }
 
 // Work runs the handler for each job, and extends the job's hold meanwhile. It takes [Concurrency], [Hold], [Tries],
-// [RetryDelay] and [OnError].
+// [RetryDelay], [TimeLimit], [GracePeriod] and [OnError].
 //
 // If the handler returns nil, the job is finished. To commit writes with it, the handler calls [Job.Finish] itself.
-// If it returns an error, the job is given back for a later try, and the error is reported. A panic counts as such an
-// error, with its stack, so that one job cannot end every worker.
+// If it returns an error, that is reported, and the job is given back for a later try. After its last try, or a
+// [PermanentError], it is set aside. A panic counts as an error, with its stack, so that one job cannot end every worker.
 //
-// When ctx ends, Work takes no more jobs, waits for the running handlers, and returns nil. So a handler's context has the
-// values of ctx, but does not end with it. It ends when the job is lost, see [Job.Err], or the client is closed.
+// When ctx ends, Work takes no more jobs, closes [Job.Stopping], waits for the running handlers, and returns nil. One that
+// fails then does not use up a try. A handler's context has the values of ctx, but does not end with it. It ends at the
+// time limit, after the grace period, when the job is lost, see [Job.Err], or when the client is closed.
 //
-// Work lasts through outages. It returns an error for a bad name or option, missing rights or routes, or a closed client.
+// Work lasts through outages. It returns an error for a bad name or option, missing rights or routes, a closed client,
+// or a handler that is stuck.
 func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, job *Job) error, opts ...Option) error {
-	o, err := q.parseOptions("Work", takeKinds|kindConcurrency|kindRetryDelay|kindOnError, opts)
+	o, err := q.parseOptions("Work", workKinds, opts)
 	if err != nil {
 		return err
 	}
 	if handler == nil {
 		return newError(ErrBadRequest, "Work needs a handler")
 	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	w, ended := &worker{o, q, handler}, make(chan error)
-	for i := 0; i < o.concurrency; i++ {
-		go func() { ended <- w.loop(ctx) }()
+	w := &worker{jobOptions: o, queue: q, handler: handler, caller: ctx,
+		free: make(chan struct{}, o.concurrency), succeeded: make(chan *jobTry, o.concurrency), lapsed: make(chan struct{}, 1)}
+	var giveUp, end context.CancelFunc
+	w.lasting, giveUp = context.WithCancel(withValuesOf{context.Background(), ctx})
+	defer giveUp()
+	w.handling, end = context.WithCancel(withValuesOf{q.client.lifetime, ctx})
+	defer end()
+	w.stopping, w.stop = context.WithCancel(ctx)
+	defer w.stop()
+	if o.gracePeriod != Forever {
+		w.graceEnded = make(chan struct{})
+		go w.endGrace(giveUp)
 	}
+
+	w.release(o.concurrency)
+	go w.finishLoop()
+	defer close(w.succeeded)
+	w.takeLoop()
 	for i := 0; i < o.concurrency; i++ {
-		if failure := <-ended; err == nil && failure != nil {
-			err = failure
-			stop()
-		}
+		<-w.free
 	}
-	return err
+	return w.failure
 }
 
-// loop runs one job at a time.
-func (w *worker) loop(ctx context.Context) error {
-	var refused refusals
-	for failures := 0; ctx.Err() == nil; {
-		job, err := w.take(ctx)
-		if ctx.Err() == nil && (refused.isDefinite(err) || isAny(err, ErrClosed)) {
-			return err
-		}
-		if err == nil {
-			failures = 0
-		} else if ctx.Err() == nil {
-			failures++
-			w.report(nil, fmt.Errorf("cannot take a job: %w", err))
-			sleep(ctx, growingDelay(retryPause, keySlice, failures))
-		}
-		if job != nil { // also if it has arrived during a stop, because it has used a try
-			w.settle(ctx, job, w.run(ctx, job))
-		}
-	}
-	return nil
+// isStopping also asks the caller's context, whose end a handler may see before it has reached w.stopping.
+func (w *worker) isStopping() bool { return w.caller.Err() != nil || w.stopping.Err() != nil }
+
+// fail stops the worker. Work returns the first such error. The caller must have a slot.
+func (w *worker) fail(err error) {
+	w.failOnce.Do(func() { w.failure = err })
+	w.stop()
 }
 
-// take ends with ctx, but not right after it was sent. It may already have its job, which would lose a try and stay held.
-func (w *worker) take(ctx context.Context) (*Job, error) {
-	taking, withdraw := context.WithCancel(withValuesOf{context.Background(), ctx})
+// endGrace then also gives up on the open requests, because the supervisor's SIGKILL follows.
+func (w *worker) endGrace(giveUp func()) {
+	if <-w.stopping.Done(); sleep(w.lasting, w.gracePeriod) {
+		close(w.graceEnded)
+		sleep(w.lasting, stuckTime+lastRequestTime)
+		giveUp()
+	}
+}
+
+func (w *worker) release(slots int) {
+	for ; slots > 0; slots-- {
+		w.free <- struct{}{}
+	}
+}
+
+// start gives each job one of the slots, and frees the others.
+func (w *worker) start(jobs []*Job, slots int) {
+	for _, job := range jobs {
+		go w.run(job)
+	}
+	w.release(slots - len(jobs))
+}
+
+// takeLoop keeps one waiting take open while any slot is free, until the stop.
+func (w *worker) takeLoop() {
+	for !w.isStopping() {
+		if w.lapses.Load() > 0 { // it could take its own jobs again
+			sleep(w.stopping, retryPause)
+			continue
+		}
+		select {
+		case first := <-w.free:
+			slots := len(gather(first, w.free))
+			w.start(w.take(slots), slots)
+		case <-w.stopping.Done():
+		}
+	}
+}
+
+// take is withdrawn at a stop or a lapse, but not right after it was sent. It may already have its jobs, which would
+// lose a try and stay held.
+func (w *worker) take(count int) []*Job {
+	if w.isStopping() {
+		return nil
+	}
+	taking, withdraw := context.WithCancel(w.lasting)
 	defer withdraw()
 	go func() {
-		sleep(taking, retryPause)
-		cancelWith(taking, ctx, withdraw)
+		defer withdraw()
+		for sleep(taking, retryPause); w.lapses.Load() == 0 && await(taking, w.stopping, w.lapsed, Forever); {
+		}
 	}()
-	return w.queue.take(taking, w.jobOptions, true)
+	var answer takeAnswer
+	err := w.retry(taking, "take jobs", func(r round) (err error) {
+		answer, err = w.finishAndTake(taking, r, nil, count)
+		return err
+	})
+	if err != nil && taking.Err() == nil && !w.isStopping() {
+		w.fail(err)
+	}
+	return answer.jobs
 }
 
-// run returns the handler's error.
-func (w *worker) run(ctx context.Context, job *Job) (err error) {
-	handling, cancel := context.WithCancel(withValuesOf{w.queue.client.lifetime, ctx})
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer cancel()
-		defer func() {
-			if value := recover(); value != nil {
-				err = fmt.Errorf("the handler has panicked: %v\n%s", value, debug.Stack())
+// finishLoop sends the finishes, without waiting for more to come.
+func (w *worker) finishLoop() {
+	unanswered := make(chan struct{}, maxFinishRequests)
+	for first := range w.succeeded {
+		unanswered <- struct{}{}
+		go w.finish(gather(first, w.succeeded), func() { <-unanswered })
+	}
+}
+
+// finish also takes new jobs for the slots of the finished ones. It calls makeWay once, after its first request.
+func (w *worker) finish(tries []*jobTry, makeWay func()) {
+	receipts := make([]string, len(tries))
+	for i, t := range tries {
+		receipts[i] = t.job.Receipt
+	}
+	var answer takeAnswer
+	err := w.retry(w.lasting, "finish jobs", func(r round) (err error) {
+		count := 0 // a request that is repeated would use up a try of other jobs each time
+		if r.isFirst {
+			defer makeWay()
+			if !w.isStopping() && w.lapses.Load() == 0 {
+				count = len(tries)
 			}
-		}()
-		err = errors.New("the handler has ended without returning") // after Goexit or panic(nil)
-		err = w.handler(handling, job)
-	}()
-	if w.keepHold(handling, job); job.Err() != nil {
-		cancel()
+		}
+		answer, err = w.finishAndTake(w.lasting, r, receipts, count)
+		return err
+	})
+	if err != nil && !w.isStopping() {
+		w.fail(err)
 	}
-	<-done
-	return err
+	for i, t := range tries {
+		outcome := err
+		if err == nil && answer.isLost(i) {
+			outcome = t.job.lossError()
+		}
+		t.job.endSettling(outcome)
+		w.conclude(t, "finish the job", outcome)
+	}
+	w.start(answer.jobs, len(tries))
 }
 
-// keepHold returns when the context or the receipt has ended.
-func (w *worker) keepHold(ctx context.Context, job *Job) {
-	// With this timeout, a silent node leaves time for another.
-	interval, timeout := w.hold/extendsPerHold, smaller(w.queue.client.config.Timeout, larger(w.hold, earlyAttempt))
-	for sentAt := time.Now(); job.Err() == nil && sleep(ctx, interval-time.Since(sentAt)) && job.currentState() == jobHeld; {
-		sentAt = time.Now()
-		if err := job.extend(ctx, w.hold, timeout); err != nil && ctx.Err() == nil && !isAny(err, ErrJobLost) {
-			w.report(job, fmt.Errorf("cannot extend the hold: %w", err))
-		}
+// gather returns the first value and those that are ready now, for one request. It lets the goroutines that can run go
+// first, because the handlers of one answer would otherwise end just after the request has left.
+func gather[T any](first T, more <-chan T) []T {
+	const maxYields = 3 // handlers that compute must not hold the request back for long
+	limit := smaller(cap(more), maxJobsPerTake)
+	for i := 0; i < maxYields && 1+len(more) < limit; i++ {
+		runtime.Gosched()
 	}
-}
-
-// settle finishes the job or gives it back, unless its receipt has ended.
-func (w *worker) settle(ctx context.Context, job *Job, failure error) {
-	step, settle := "finish the job", func(ctx context.Context) error { return job.Finish(ctx) }
-	if failure != nil {
-		var delay time.Duration // after the last try, so that the next take sets the job aside
-		if job.Try < w.tries {
-			delay = growingDelay(w.firstDelay, w.longestDelay, job.Try)
-		}
-		step, settle = "give the job back", func(ctx context.Context) error { return job.GiveBack(ctx, delay) }
+	values := make([]T, smaller(1+len(more), limit))
+	values[0] = first
+	for i := 1; i < len(values); i++ {
+		values[i] = <-more
 	}
-	var err error
-	for started := time.Now(); job.currentState() == jobHeld; {
-		err = settle(withValuesOf{context.Background(), ctx})
-		if !isTransient(err) || time.Since(started) > w.hold || !sleep(ctx, retryPause) {
-			break
-		}
-	}
-	if failure != nil {
-		w.report(job, failure)
-	}
-	if loss := job.Err(); loss != nil && !isAny(failure, ErrJobLost) {
-		w.report(job, loss)
-	} else if loss == nil && err != nil {
-		w.report(job, fmt.Errorf("cannot %s: %w", step, err))
-	}
+	return values
 }

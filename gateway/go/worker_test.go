@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"runtime"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -95,6 +98,135 @@ func TestAFailingJobIsSetAsideAndEndsNoWorker(t *testing.T) {
 	equal(t, len(reports), 3)
 	equal(t, strings.Contains(reports[0].Error(), "broken") && strings.Contains(reports[0].Error(), "worker_test.go"), true)
 	is(t, reports[2], refusal)
+	equal(t, deadJobs(t, queue)[0].Error, "refused")
+}
+
+func TestANilPointerAsAnErrorEndsNoWorker(t *testing.T) {
+	queue := client.Queue(ownPrefix(t) + "q")
+	must(queue.Add(ctx, nil))
+	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { return (*os.PathError)(nil) }, longHold, distrikv.Tries(1))
+	reaches(t, queue, distrikv.QueueStatus{Dead: 1})
+	equal(t, len(w.stop(t)), 1)
+	equal(t, strings.Contains(deadJobs(t, queue)[0].Error, "PathError"), true)
+}
+
+func TestAPermanentErrorKeepsItsCause(t *testing.T) {
+	queue := client.Queue(ownPrefix(t) + "q")
+	must(queue.Add(ctx, nil))
+	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { return distrikv.PermanentError(io.EOF) }, longHold)
+	is(t, receive(t, w.reports), io.EOF)
+	equal(t, w.stop(t), nil)
+	equal(t, counts(queue), distrikv.QueueStatus{Dead: 1})
+	is(t, distrikv.PermanentError(nil), nil)
+}
+
+func TestTheTimeLimitIsTheDeadlineOfTheHandlersContext(t *testing.T) {
+	queue := client.Queue(ownPrefix(t) + "q")
+	must(queue.Add(ctx, nil))
+	seen := make(chan error, 1)
+	w := startWorker(t, queue, func(ctx context.Context, _ *distrikv.Job) error {
+		<-ctx.Done()
+		seen <- ctx.Err()
+		return nil
+	}, longHold, distrikv.Tries(1), distrikv.TimeLimit(50*time.Millisecond))
+	is(t, receive(t, seen), context.DeadlineExceeded)
+	is(t, receive(t, w.reports), distrikv.ErrTimeLimitExceeded)
+	equal(t, w.stop(t), nil)
+}
+
+// The first finishes are held up, so the others must share requests, however the goroutines are scheduled.
+func TestFinishesShareRequestsOfAtMost256Receipts(t *testing.T) {
+	const jobs = 600
+	name, adds := ownPrefix(t)+"q", make([]distrikv.Op, jobs)
+	for i := range adds {
+		adds[i] = client.Queue(name).OpAdd(nil)
+	}
+	must(client.Batch(ctx, adds))
+	var started, finishes atomic.Int32
+	var ended sync.WaitGroup
+	ended.Add(jobs)
+	allStarted := make(chan struct{})
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength > 0 {
+			finishes.Add(1)
+			ended.Wait()
+		}
+		forward(w, r)
+	})
+	w := startWorker(t, newClient(t, distrikv.Config{}, node.URL).Queue(name), func(context.Context, *distrikv.Job) error {
+		defer ended.Done()
+		if started.Add(1) == jobs {
+			close(allStarted)
+		}
+		<-allStarted
+		return nil
+	}, longHold, distrikv.Concurrency(jobs))
+	reaches(t, client.Queue(name), distrikv.QueueStatus{})
+	w.stop(t)
+	equal(t, started.Load(), jobs)
+	equal(t, finishes.Load() < jobs/10, true)
+}
+
+func TestAWorkerTakesAtThePrimaryOrStaysAtOneNode(t *testing.T) {
+	name := ownPrefix(t) + "q"
+	for _, hasPrimary := range []bool{true, false} {
+		other := newFakeNode(t, forward)
+		urls := []string{other.URL, nodeURL}
+		third := newFakeNode(t, forward)
+		if !hasPrimary {
+			urls[1] = third.URL
+		}
+		queue := newClient(t, distrikv.Config{}, urls...).Queue(name)
+		for i := 0; i < 10; i++ {
+			must(queue.Add(ctx, nil))
+		}
+		other.requests.Store(0)
+		third.requests.Store(0)
+		w := startWorker(t, queue, succeed, longHold)
+		reaches(t, client.Queue(name), distrikv.QueueStatus{})
+		w.stop(t)
+		equal(t, other.requests.Load() == 0 || !hasPrimary && third.requests.Load() == 0, true)
+	}
+}
+
+// Its hold has ended, so a take for the free slot would get the same job.
+func TestAWorkerThatCannotExtendDoesNotTakeItsOwnJobAgain(t *testing.T) {
+	name := ownPrefix(t) + "q"
+	var isCut atomic.Bool
+	var takes, starts atomic.Int32
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		isTake := strings.HasPrefix(r.URL.Path, "/v1/take/")
+		if isTake {
+			takes.Add(1)
+			defer takes.Add(-1)
+		}
+		if isTake && starts.Load() > 0 && r.URL.Query().Has("wait") {
+			hang(w, r)
+		} else if !isTake && isCut.Load() {
+			refuse(503, "unavailable")(w, r)
+		} else {
+			forward(w, r)
+		}
+	})
+	release := make(chan struct{})
+	must(client.Queue(name).Add(ctx, nil))
+	w := startWorker(t, newClient(t, distrikv.Config{}, node.URL).Queue(name), func(context.Context, *distrikv.Job) error {
+		starts.Add(1)
+		<-release
+		return nil
+	}, distrikv.Hold(time.Second), distrikv.Concurrency(2))
+	eventually(t, "the job runs beside an open take", func() bool { return starts.Load() == 1 && takes.Load() == 1 })
+	isCut.Store(true)
+	// On a busy machine, the refusal can come after the extension's short timeout.
+	if err := receive(t, w.reports); !errors.Is(err, distrikv.ErrUnknownOutcome) {
+		is(t, err, distrikv.ErrUnavailable)
+	}
+	equal(t, takes.Load(), 0)
+	isCut.Store(false)
+	eventually(t, "the worker takes again", func() bool { return takes.Load() == 1 })
+	close(release)
+	w.stop(t)
+	equal(t, counts(client.Queue(name)), distrikv.QueueStatus{})
 }
 
 func TestAFailedJobWaitsLongerAfterEachTryButNotAfterItsLast(t *testing.T) {
@@ -109,13 +241,15 @@ func TestAFailedJobWaitsLongerAfterEachTryButNotAfterItsLast(t *testing.T) {
 	})
 	queue := newClient(t, distrikv.Config{}, node.URL).Queue(name)
 	must(queue.Add(ctx, nil))
-	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { return errors.New("refused") }, longHold, distrikv.RetryDelay(time.Hour, 5*time.Hour))
-	for _, hours := range []time.Duration{1, 2, 4, 5, 0} {
+	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { return errors.New("refused") }, longHold, distrikv.Tries(5), distrikv.RetryDelay(time.Hour, 5*time.Hour))
+	for _, hours := range []time.Duration{1, 2, 4, 5} {
 		if delay := receive(t, delays); delay > hours*time.Hour || delay < hours*45*time.Minute {
 			t.Errorf("got the delay %v, want about %d hours", delay, hours)
 		}
 	}
+	reaches(t, client.Queue(name), distrikv.QueueStatus{Dead: 1})
 	w.stop(t)
+	equal(t, len(delays), 0)
 }
 
 func TestAJobThatOutlastsItsHoldStartsOnce(t *testing.T) {
@@ -201,7 +335,7 @@ func TestAStopLetsHandlersEndAndLeavesNoTakeOrGoroutine(t *testing.T) {
 	}, longHold, distrikv.Concurrency(4))
 	must(client.Batch(ctx, []distrikv.Op{queue.OpAdd(nil), queue.OpAdd(nil)}))
 	equal(t, []string{receive(t, started), receive(t, started)}, []string{t.Name(), t.Name()})
-	isTaking := func() bool { return strings.Contains(fmt.Sprint(goroutinesOf(t)), "(*Queue).take") }
+	isTaking := func() bool { return strings.Contains(fmt.Sprint(goroutinesOf(t)), "(*worker).take+") }
 	eventually(t, "the others wait", isTaking)
 	w.cancel()
 	eventually(t, "the takes are withdrawn", func() bool { return !isTaking() })

@@ -1,10 +1,10 @@
-"""A process that adds jobs or works on them: job_client.py producer|worker|python QUEUE NAME
+"""A process that adds jobs or works on them: job_client.py producer|worker|python QUEUE NAME current|released
 
-The last kind is the Python client's worker loop, and the others use plain HTTP. The process reports each request on its standard output,
-as two lines of JSON, and waits for a line after each:
+The last kind is the Python client's worker loop, and the others use plain HTTP. With `released`, it uses only what 0.8.0 has.
+The process reports each request on its standard output, as two lines of JSON, and waits for a line after each:
 
-    fields of a Call                     the answer is the addresses of the nodes, in random order
-    {"status", and further fields}       the status is 0 if the node did not answer
+    [fields of each Call]                the answer is the addresses of the nodes, in random order
+    [{"status", and further fields}]     the status is 0 if the node did not answer
 """
 
 import itertools
@@ -12,45 +12,57 @@ import json
 import random
 import sys
 import time
+from collections.abc import Callable
 from typing import Any
 
 import distrikv
-from job_history import EFFECTS, FINISHERS, HOLD_S, ORDERS, TRIES
+from job_history import EFFECTS, ENDINGS, FINISHERS, HOLD_S, ORDERS, OWN_ERROR, PLAIN, POISON, TRIES
 from nodes import NO_ANSWER, Response, request
 
 TIMEOUT_S, WAIT_S = 2, 1
 ADD_PAUSE_S, ERROR_PAUSE_S, SLOW_STEP_S = 0.4, 0.2, 0.8
 SENDS = 3  # of an add or a finish
-POISON, PLAIN = "poison", "plain"  # the first always fails, and the second is finished without an effect
+COUNT = 2  # of the jobs that a take may return
+Fields = dict[str, Any]
 
 
-def ask_parent(**fields: Any) -> str:
-    print(json.dumps(fields), flush=True)
+def ask_parent(*calls: Fields) -> str:
+    print(json.dumps(calls), flush=True)
     return input()
 
 
-def send(call: dict[str, Any], method: str, target: str, body: bytes | None = None, key: str = "") -> Response | None:
-    """Returns None after an error that may pass."""
-    host = ask_parent(**call).split()[0]
+def exchange(calls: list[Fields], outcomes: Callable[[Response], list[Fields]], method: str, target: str, body: bytes | None = None,
+             key: str = "") -> Response | None:
+    """Returns None after an error that may pass. `outcomes` reads any answer."""
+    host = ask_parent(*calls).split()[0]
     try:
         response = request(f"{host}:8080", method, target, body, {"Idempotency-Key": key} if key else {}, TIMEOUT_S + WAIT_S)
     except NO_ANSWER:
         response = None
-    ask_parent(**(outcome(call["kind"], response) if response else {"status": 0}))
+    ask_parent(*(outcomes(response) if response else [{"status": 0}] * len(calls)))
     if response and (response.status < 300 or response.status == 412):
         return response
     time.sleep(ERROR_PAUSE_S)
     return None
 
 
-def outcome(kind: str, response: Response) -> dict[str, Any]:
-    fields: dict[str, Any] = {"status": response.status}
+def send(call: Fields, *message: Any) -> Response | None:
+    return exchange([call], lambda response: [outcome(call["kind"], response)], *message)
+
+
+def held_of(job: str, try_number: int, receipt: str) -> Fields:
+    epoch, number = map(int, receipt.rpartition(".")[2].split("-"))
+    return {"job": job, "try_number": try_number, "claim": epoch * 10**15 + number}
+
+
+def outcome(kind: str, response: Response) -> Fields:
+    fields: Fields = {"status": response.status}
     if response.status >= 300:
         fields["error"] = response.body.decode()
     elif kind == "add":
         fields["id"] = response.headers["X-Job-Id"] or response.json()["results"][-1]["id"]
     elif kind == "take" and response.status == 200:
-        fields.update(job=response.body.decode(), id=response.headers["X-Job-Id"], try_number=int(response.headers["X-Try"]))
+        fields.update(held_of(response.body.decode(), int(response.headers["X-Try"]), response.headers["X-Receipt"]), id=response.headers["X-Job-Id"])
     return fields
 
 
@@ -75,9 +87,9 @@ def finish(held: dict[str, Any], receipt: str, choice: random.Random) -> None:
     """It is sometimes resent after a success too."""
     job, message, key = held["job"], ("DELETE", f"/v1/receipts/{receipt}", None), ""
     if has_writes := not job.endswith(PLAIN):
-        key = choice.choice(["", f"finish {job} {held['try_number']}"])
+        key = choice.choice(["", f"finish {job} {held['claim']}"])
         message = transaction({"op": "finish_job", "receipt": receipt}, {"op": "increment", "key": EFFECTS + job},
-                              {"op": "put", "key": FINISHERS + job, "value": str(held["try_number"])})
+                              {"op": "put", "key": FINISHERS + job, "value": str(held["claim"])})
     for _ in range(SENDS):
         if send({"kind": "finish", "has_writes": has_writes, **held}, *message, key) and choice.random() < 0.8:
             return
@@ -88,28 +100,67 @@ def slow_steps(choice: random.Random) -> int:
     return choice.choices([0, 1, 4], [30, 2, 1])[0]
 
 
-def work_once(queue: str, choice: random.Random) -> None:
-    """It uses its receipt even after that has ended."""
-    taken = send({"kind": "take"}, "POST", f"/v1/take/{queue}?wait={WAIT_S}s&hold={HOLD_S}s&tries={TRIES}")
-    if not taken or taken.status == 204:
-        return
-    held, receipt = {"job": taken.body.decode(), "try_number": int(taken.headers["X-Try"])}, taken.headers["X-Receipt"]
+def run_job(held: Fields, receipt: str, choice: random.Random, is_current: bool) -> bool:
+    """Returns whether to finish the job. It uses its receipt even after that has ended."""
     for _ in range(slow_steps(choice)):
         time.sleep(SLOW_STEP_S)
         send({"kind": "extend", **held}, "POST", f"/v1/receipts/{receipt}?hold={HOLD_S}s")
-    if held["job"].endswith(POISON) or choice.random() < 0.1:
-        given_back = send({"kind": "give back", **held}, "POST", f"/v1/receipts/{receipt}?delay={choice.choice(['0s', '300ms'])}")
-        if held["job"].endswith(POISON) or not given_back:
-            return
-    finish(held, receipt, choice)
+    is_poison = held["job"].endswith(POISON)
+    if not is_poison and choice.random() > 0.25:
+        return True
+    kind, delay = choice.choices(ENDINGS, [2, 2, 1])[0] if is_current else "give back", choice.choice(["0s", "300ms"])
+    query = {"give back": f"delay={delay}", "snooze": f"snooze={delay}", "set aside": "dead=true"}[kind]
+    text = f"{OWN_ERROR}{held['claim']}: café" if kind == "set aside" else ""
+    return bool(send({"kind": kind, "text": text, **held}, "POST", f"/v1/receipts/{receipt}?{query}", text.encode())) and not is_poison
 
 
-def commit(job: distrikv.Job, held: dict[str, Any]) -> None:
+def work_once(queue: str, choice: random.Random, is_current: bool) -> None:
+    taken = send({"kind": "take"}, "POST", f"/v1/take/{queue}?wait={WAIT_S}s&hold={HOLD_S}s&tries={TRIES}")
+    if taken and taken.status == 200:
+        receipt = taken.headers["X-Receipt"]
+        if run_job(held := held_of(taken.body.decode(), int(taken.headers["X-Try"]), receipt), receipt, choice, is_current):
+            finish(held, receipt, choice)
+
+
+def finish_and_take(queue: str, done: dict[str, Fields]) -> list[Fields] | None:
+    """`done` has the jobs to finish, by receipt. Returns the new jobs, or None after an error."""
+    def outcomes(response: Response) -> list[Fields]:
+        if response.status != 200:  # that says nothing of the finishes
+            return [{"status": 0}] * len(done) + [outcome("take", response)] * COUNT
+        jobs = [{"status": 200, "id": job["id"], **held_of(job["value"], job["try"], job["receipt"])} for job in response.json()["jobs"]]
+        return [{"status": status} for status in response.json()["finished"]] + jobs + [{"status": 204}] * (COUNT - len(jobs))
+
+    calls = [{"kind": "finish", **held} for held in done.values()] + [{"kind": "take"}] * COUNT
+    target = f"/v1/take/{queue}?count={COUNT}&hold={HOLD_S}s&tries={TRIES}{'' if done else f'&wait={WAIT_S}s'}"
+    response = exchange(calls, outcomes, "POST", target, "\n".join(done).encode())
+    return list(response.json()["jobs"]) if response else None
+
+
+def work_in_batches(queue: str, choice: random.Random) -> None:
+    """Jobs without an effect are finished by the next take. That is resent after an error, and sometimes after a success."""
+    jobs = finish_and_take(queue, {}) or []
+    while jobs:
+        done = {}
+        for job in jobs:
+            if not run_job(held := held_of(job["value"], job["try"], job["receipt"]), job["receipt"], choice, True):
+                continue
+            if held["job"].endswith(PLAIN):
+                done[job["receipt"]] = held
+            else:
+                finish(held, job["receipt"], choice)
+        jobs = []
+        for _ in range(SENDS if done else 0):
+            jobs += (taken := finish_and_take(queue, done)) or []
+            if taken is not None and choice.random() < 0.8:
+                break
+
+
+def commit(job: distrikv.Job, held: Fields) -> None:
     name, status = held["job"], 0
     if name.endswith(POISON):
         raise ValueError(name)
-    writes = [] if name.endswith(PLAIN) else [distrikv.increment(EFFECTS + name), distrikv.put(FINISHERS + name, str(job.try_number))]
-    ask_parent(kind="finish", has_writes=bool(writes), **held)
+    writes = [] if name.endswith(PLAIN) else [distrikv.increment(EFFECTS + name), distrikv.put(FINISHERS + name, str(held["claim"]))]
+    ask_parent({"kind": "finish", "has_writes": bool(writes), **held})
     try:
         job.finish(writes)
         status = 200
@@ -117,39 +168,41 @@ def commit(job: distrikv.Job, held: dict[str, Any]) -> None:
         status = 412
         raise
     finally:
-        ask_parent(status=status)
+        ask_parent({"status": status})
 
 
 def work_with_python(queue: str, choice: random.Random) -> None:
     """The loop's own requests cannot be seen. So a take counts from the end of the last job, and any error may give the job back."""
     def handle(job: distrikv.Job) -> None:
-        held = {"job": job.value.decode(), "try_number": job.try_number}
-        ask_parent(status=200, id=job.id, **held)
+        held = held_of(job.value.decode(), job.try_number, job.receipt)
+        ask_parent({"status": 200, "id": job.id, **held})
         time.sleep(SLOW_STEP_S * slow_steps(choice))
         try:
             commit(job, held)
         except Exception:
-            ask_parent(kind="give back", **held)
-            ask_parent(status=0)
+            ask_parent({"kind": "give back", **held})
+            ask_parent({"status": 0})
             raise
         finally:
-            ask_parent(kind="take")
+            ask_parent({"kind": "take"})
 
-    with distrikv.Client([f"{host}:7001" for host in ask_parent(kind="take").split()], TIMEOUT_S) as client:
+    with distrikv.Client([f"{host}:7001" for host in ask_parent({"kind": "take"}).split()], TIMEOUT_S) as client:
         while True:
             client.queue(queue).work(handle, hold=HOLD_S, tries=TRIES, first_pause=0.1)
             time.sleep(WAIT_S)
 
 
-def main(role: str, queue: str, name: str) -> None:
-    choice = random.Random(name)
+def main(role: str, queue: str, name: str, features: str) -> None:
+    choice, is_current = random.Random(name), features == "current"
     if role == "python":
         work_with_python(queue, choice)
     for number in itertools.count():
-        if role == "worker":
-            work_once(queue, choice)
+        if role == "producer":
+            add(queue, f"{name}-{number}-{choice.choices(['effect', PLAIN, POISON], [11, 8, 1])[0]}", choice)
+        elif is_current and choice.random() < 0.5:
+            work_in_batches(queue, choice)
         else:
-            add(queue, f"{name}-{number}-{choice.choices(['effect', PLAIN, POISON], [14, 5, 1])[0]}", choice)
+            work_once(queue, choice, is_current)
 
 
 if __name__ == "__main__":

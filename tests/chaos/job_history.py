@@ -4,12 +4,17 @@ import collections
 import dataclasses
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Set
 
 JOBS = "jobs/"
 ORDERS = f"{JOBS}order/"  # written in the transaction that adds a job
-EFFECTS, FINISHERS = f"{JOBS}effect/", f"{JOBS}finisher/"  # written with a finish: a counter, and the number of the try
-QUEUE_KEY = re.compile(rf"{JOBS}\{{\w+\}}\.queue/(\w+)/(.*)")
+EFFECTS, FINISHERS = f"{JOBS}effect/", f"{JOBS}finisher/"  # written with a finish: a counter, and the claim
+LOOPS = "loops/"
+LOOP_QUEUE, LOOP_EFFECTS = f"{LOOPS}work", f"{LOOPS}effect/"
+QUEUE_KEY = re.compile(r"\w+/\{\w+\}\.queue/(\w+)/(.*)")
+POISON, PLAIN = "poison", "plain"  # the ends of jobs that always fail, and that are finished without an effect
+OWN_ERROR = "set aside by "  # begins the errors that the test's own requests store
+ENDINGS = "give back", "snooze", "set aside"
 HOLD_S, TRIES = 3, 4
 EARLY_S = 1  # by which a hold may end early
 State = dict[str, str]
@@ -19,10 +24,13 @@ State = dict[str, str]
 class Call:
     """One request. Its times enclose it. A take has a job only if it was given one."""
 
-    kind: str  # add, take, extend, give back or finish
+    kind: str  # add, take, extend, finish, revive, or one of ENDINGS. Without a job: pause, resume or list
     job: str = ""  # the job's value, which is unique
     try_number: int = 0
+    claim: int = 0  # the version in the receipt. It rises with each take, also if a snooze or a revival repeats the try's number
+    queue: str = ""
     id: str = ""
+    text: str = ""  # the error that a job is set aside with, or that the list showed before its revival
     has_writes: bool = False  # it is a transaction that also writes the job's order or effect
     outcome: str = "unknown"  # or ok, or refused
     invoked: float = 0
@@ -34,14 +42,22 @@ class JobCalls:
 
     def __init__(self, calls: list[Call]) -> None:
         self._calls = [call for call in calls if call.outcome != "refused"]
-        self.takes = sorted(self.done("take"), key=lambda take: take.try_number)
+        self.takes = sorted(self.done("take"), key=lambda take: take.claim)
         self.ids = {call.id for call in self._calls if call.id}
+        self.first_add = min((add.invoked for add in self.possible("add")), default=0)
 
     def possible(self, kind: str, begun_by: float = math.inf) -> list[Call]:
         return [call for call in self._calls if call.kind == kind and call.invoked <= begun_by]
 
     def done(self, kind: str, before: float = math.inf) -> list[Call]:
         return [call for call in self.possible(kind) if call.outcome == "ok" and call.returned < before]
+
+    def endings(self, take: Call, begun_by: float = math.inf) -> dict[str, Call]:
+        """The calls that may have ended the take's receipt, by kind."""
+        return {kind: call for kind in ENDINGS for call in self.possible(kind, begun_by) if call.claim == take.claim}
+
+    def may_be_revived(self, after: float, begun_by: float) -> bool:
+        return any(call.outcome == "unknown" or call.returned > after for call in self.possible("revive", begun_by))
 
 
 def by_job(history: list[Call]) -> dict[str, JobCalls]:
@@ -52,36 +68,81 @@ def by_job(history: list[Call]) -> dict[str, JobCalls]:
     return {job: JobCalls(own) for job, own in calls.items()}
 
 
+def try_problems(calls: JobCalls, take: Call, following: Call) -> Iterator[str]:
+    """A take whose reply was lost may lie between the two. It has used a try, and has held the job."""
+    endings, may_be_revived = calls.endings(take, following.returned), calls.may_be_revived(take.invoked, following.returned)
+    if following.claim == take.claim or following.returned < take.invoked:
+        yield f"got try {take.try_number} after try {following.try_number}"
+    elif following.try_number < take.try_number + ("snooze" not in endings) and not may_be_revived:
+        yield f"got try {following.try_number} after try {take.try_number}"
+    for kind, next_try in ("snooze", take.try_number), ("set aside", 1):
+        if kind in endings and endings[kind].outcome == "ok":
+            if kind == "set aside" and not may_be_revived:
+                yield f"was taken after try {take.try_number} had set it aside"
+            elif following.try_number > next_try + (following.returned - endings[kind].invoked) // (HOLD_S - EARLY_S):
+                yield f"got try {following.try_number} instead of {next_try} after its {kind}"
+
+
 def take_problems(calls: JobCalls) -> Iterator[str]:
     if len(calls.ids) > 1:
         yield f"has several ids: {sorted(calls.ids)}"
     if calls.takes and not calls.possible("add"):
         yield "was taken, but never added"
-    if calls.takes and calls.takes[-1].try_number > TRIES:
-        yield f"got try {calls.takes[-1].try_number} of {TRIES}"
-    claimed = min((add.invoked for add in calls.possible("add")), default=0)  # a waiting take may have begun earlier
+    yield from (f"got try {take.try_number} of {TRIES}" for take in calls.takes if take.try_number > TRIES)
+    claimed = calls.first_add  # a waiting take may have begun earlier
     for take, following in zip(calls.takes, calls.takes[1:]):
+        yield from try_problems(calls, take, following)
         claimed = max(claimed, take.invoked)
-        held_until = HOLD_S + max([claimed, *(one.invoked for one in calls.done("extend") if one.try_number == take.try_number)])
-        was_given_back = any(one.try_number == take.try_number for one in calls.possible("give back", following.returned))
-        if following.try_number == take.try_number or following.returned < take.invoked:
-            yield f"got try {take.try_number} after try {following.try_number}"
-        elif following.returned < held_until - EARLY_S and not was_given_back:
+        held_until = HOLD_S + max([claimed, *(one.invoked for one in calls.done("extend") if one.claim == take.claim)])
+        if following.returned < held_until - EARLY_S and not calls.endings(take, following.returned):
             yield f"was retaken {held_until - following.returned:.1f} s before the hold of try {take.try_number} ended"
 
 
 def receipt_problems(calls: JobCalls) -> Iterator[str]:
     for finish in calls.done("finish"):
-        if calls.takes[-1].try_number > finish.try_number:
+        if calls.takes[-1].claim > finish.claim:
             yield f"was finished by try {finish.try_number}, but also got try {calls.takes[-1].try_number}"
-    for call in *calls.done("extend"), *calls.done("give back"), *calls.done("finish"):
-        if (any(take.try_number > call.try_number for take in calls.done("take", call.invoked))
-                or any(back.try_number == call.try_number for back in calls.done("give back", call.invoked))):
+    for call in (call for kind in ("extend", "finish", *ENDINGS) for call in calls.done(kind)):
+        if (any(take.claim > call.claim for take in calls.done("take", call.invoked))
+                or any(ending.claim == call.claim for kind in ENDINGS for ending in calls.done(kind, call.invoked))):
             yield f"accepted the ended receipt of try {call.try_number} to {call.kind}"
 
 
-def history_problems(history: list[Call]) -> list[str]:
-    return [f"{job} {problem}" for job, calls in by_job(history).items() for problem in (*take_problems(calls), *receipt_problems(calls))]
+def error_problems(calls: JobCalls, text: str, earliest: float, latest: float) -> Iterator[str]:
+    """The job was dead with this error, at one moment between the two times."""
+    if not text:
+        yield "is dead without an error"
+    elif text.startswith(OWN_ERROR) and not any(call.text == text for call in calls.possible("set aside", latest)):
+        yield f"is dead with an error that nobody gave it: {text!r}"
+    for call in calls.done("set aside", earliest):
+        if text != call.text and not calls.may_be_revived(call.invoked, latest):
+            yield f"is dead with {text!r} instead of {call.text!r}"
+
+
+def listing_problems(calls: JobCalls) -> Iterator[str]:
+    """Of the first list that had the job. An earlier revival could overlap a later one."""
+    for revival in calls.possible("revive")[:1]:
+        yield from error_problems(calls, revival.text, -math.inf, revival.invoked)
+
+
+def certain_pauses(history: list[Call]) -> Iterator[tuple[str, float, float]]:
+    """The queue, and two times between which it was paused. A resume with an unknown outcome may take effect at any later time."""
+    for pause in (call for call in history if call.kind == "pause" and call.outcome == "ok"):
+        ends = min((call.invoked for call in history if (call.kind, call.queue) == ("resume", pause.queue) and call.outcome != "refused"
+                    and (call.outcome == "unknown" or call.returned > pause.invoked)), default=math.inf)
+        if pause.returned < ends:
+            yield pause.queue, pause.returned, ends
+
+
+def history_problems(history: list[Call], has_errors: bool = True) -> list[str]:
+    """Nodes of 0.8.0 store no errors."""
+    pauses, problems = list(certain_pauses(history)), []
+    for job, calls in by_job(history).items():
+        while_paused = (f"was taken while {queue} was paused" for take in calls.takes for queue, began, ended in pauses
+                        if take.queue == queue and began < max(take.invoked, calls.first_add) and take.returned < ended)
+        problems += [f"{job} {problem}" for problem in (*take_problems(calls), *receipt_problems(calls), *while_paused,
+                                                        *(listing_problems(calls) if has_errors else ()))]
+    return problems
 
 
 def effect_problems(job: str, calls: JobCalls, state: State, earliest: float, latest: float) -> Iterator[str]:
@@ -90,10 +151,10 @@ def effect_problems(job: str, calls: JobCalls, state: State, earliest: float, la
         yield f"took effect {effects} times"
     elif not effects and any(finish.has_writes for finish in calls.done("finish", earliest)):
         yield "was finished without its effect"
-    elif effects and not any(finish.try_number == finisher for finish in calls.possible("finish", latest)):
-        yield f"has an effect of try {finisher}, whose finish was refused or never sent"
-    elif effects and finisher < calls.takes[-1].try_number:
-        yield f"has an effect of try {finisher}, but also got try {calls.takes[-1].try_number}"
+    elif effects and not any(finish.claim == finisher for finish in calls.possible("finish", latest)):
+        yield f"has an effect of claim {finisher}, whose finish was refused or never sent"
+    elif effects and finisher < calls.takes[-1].claim:
+        yield f"has an effect of claim {finisher}, but also got try {calls.takes[-1].try_number}"
 
 
 def presence_problems(job: str, calls: JobCalls, state: State, folders: list[str], earliest: float, latest: float) -> Iterator[str]:
@@ -113,16 +174,51 @@ def presence_problems(job: str, calls: JobCalls, state: State, folders: list[str
         yield "was added without its order"
 
 
-def state_problems(history: list[Call], state: State, earliest: float = math.inf, latest: float = math.inf) -> list[str]:
+class StoredJobs:
+    """What the queues' keys in a state say, by the job's value."""
+
+    def __init__(self, state: State) -> None:
+        keys = {match.groups(): value for key, value in state.items() if (match := QUEUE_KEY.fullmatch(key))}
+        self.folders: dict[str, list[str]] = collections.defaultdict(list)
+        for (folder, _), job in keys.items():
+            if folder in ("ready", "later", "dead"):
+                self.folders[job].append(folder)
+        self.errors = {job: keys.get(("errors", name), "0 0 ").split(" ", 2)[2] for (folder, name), job in keys.items() if folder == "dead"}
+        owners = {"holds": ("ready", "later"), "tries": ("ready", "later"), "errors": ("dead",)}
+        self.problems = [f"{folder}/{name} has no job" for folder, name in keys
+                         if folder in owners and not any((owner, name) in keys for owner in owners[folder])]
+
+
+def state_problems(history: list[Call], state: State, earliest: float = math.inf, latest: float = math.inf, has_errors: bool = True) -> list[str]:
     """`state` has the keys under JOBS at one moment between the two times. By default that is after all calls."""
-    queue_keys = {match.groups(): value for key, value in state.items() if (match := QUEUE_KEY.fullmatch(key))}
-    folders = collections.defaultdict(list)
-    for (folder, _), job in queue_keys.items():
-        if folder in ("ready", "later", "dead"):
-            folders[job].append(folder)
-    problems = [f"{folder}/{name} has no job" for folder, name in queue_keys
-                if folder in ("holds", "tries") and not {("ready", name), ("later", name)} & queue_keys.keys()]
-    for job, calls in {**dict.fromkeys(folders, JobCalls([])), **by_job(history)}.items():
-        problems += [f"{job} {problem}" for problem in (*presence_problems(job, calls, state, folders[job], earliest, latest),
-                                                        *effect_problems(job, calls, state, earliest, latest))]
+    stored = StoredJobs(state)
+    problems = stored.problems
+    for job, calls in {**dict.fromkeys(stored.folders, JobCalls([])), **by_job(history)}.items():
+        errors = error_problems(calls, stored.errors[job], earliest, latest) if has_errors and job in stored.errors else ()
+        problems += [f"{job} {problem}" for problem in (*presence_problems(job, calls, state, stored.folders[job], earliest, latest),
+                                                        *effect_problems(job, calls, state, earliest, latest), *errors)]
+    return problems
+
+
+def loop_problems(adds: Mapping[str, bool], returned: Set[str], state: State) -> list[str]:
+    """For the drained queue of the libraries' loops. `adds` says of each job's text whether it was acknowledged.
+
+    `returned` has the names of the jobs whose handler has run to its end."""
+    stored = StoredJobs(state)
+    problems = stored.problems
+    for job, is_acknowledged in adds.items():
+        name, folders = job.split()[0], stored.folders[job]
+        effects = int(state.get(LOOP_EFFECTS + name, 0))
+        if "permanent=" in job:
+            is_done = bool(folders)
+            if folders and (folders != ["dead"] or name not in stored.errors[job]):
+                problems.append(f"{name} is not dead once with its error: {folders}, {stored.errors.get(job)!r}")
+        else:
+            is_done = effects > 0 if "finish=" in job else name in returned
+            if folders and (is_acknowledged or is_done):  # an add with an unknown outcome may have just arrived
+                problems.append(f"{name} is still in {folders[0]}/")
+        if effects > 1:
+            problems.append(f"{name} took effect {effects} times")
+        if not is_done and (is_acknowledged or name in returned):
+            problems.append(f"{name} was lost")
     return problems

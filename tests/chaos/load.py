@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 
 import clients
 import distrikv
@@ -17,6 +18,7 @@ from async_bridge import AsyncBridge
 from coordination_load import CoordinationLoad
 from history import History
 from job_load import JobLoad
+from job_loops import JobLoops
 from journal import Journal
 from nodes import PATIENCE_S, PROGRAMS, eventually, request
 from transaction_load import TransactionLoad
@@ -27,9 +29,9 @@ MAX_LAG_S = 1  # a watch that is further behind may get a gap when a shard is re
 CATCH_UP_S = 40  # a watch leaves a silent node of an older release after 25 s
 
 
-def has_command(name: str) -> bool:
+def has_command(*words: str) -> bool:
     """The programs of an older release lack some."""
-    return f" {name} " in subprocess.run([PROGRAMS / "distrikv", "--help"], capture_output=True, text=True, check=False).stdout
+    return f" {words[-1]} " in subprocess.run([PROGRAMS / "distrikv", *words[:-1], "--help"], capture_output=True, text=True, check=False).stdout
 
 
 def read_all_keys(reader: Worker) -> list[bytes]:
@@ -46,6 +48,7 @@ class Load:
         self.hosts, self.tools, self.seed, self.journal, self.admin = hosts, tools, seed, journal, admin
         self.coordination: CoordinationLoad | None = None
         self.jobs: JobLoad | None = None
+        self.loops: JobLoops | None = None
         self._interrupted: subprocess.Popen[bytes] | None = None
         self.history = History()
         self._stop = threading.Event()
@@ -90,9 +93,13 @@ class Load:
             self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
             self._start_interrupted()
 
-    def start_jobs(self) -> None:
-        if has_command("queue"):
-            self.jobs = JobLoad(self.hosts, self.seed, self.journal)
+    def start_jobs(self, old_release: Callable[[], pathlib.Path | None] = lambda: None) -> None:
+        """`old_release` returns the folder of a release while some node runs that."""
+        if has_command("queue", "pause"):
+            self.jobs = JobLoad(self.hosts, self.seed, self.journal, old_release)
+            self.loops = JobLoops(self.hosts, self.seed, self.journal, lambda: not old_release())
+        elif has_command("queue"):
+            self.jobs = JobLoad(self.hosts, self.seed, self.journal, lambda: PROGRAMS)
 
     def _start_interrupted(self) -> None:
         command = [sys.executable, "-B", "-X", "faulthandler", pathlib.Path(__file__).with_name("interrupted.py"), str(self.seed),
@@ -119,6 +126,7 @@ class Load:
         coordination = self.journal.spawn(lambda: self.coordination and self.coordination.finish())
         interrupted = self.journal.spawn(self._finish_interrupted)
         jobs = self.journal.spawn(lambda: self.jobs and self.jobs.finish())
+        loops = self.journal.spawn(lambda: self.loops and self.loops.finish())
         for thread in self._threads:
             thread.join()
         for worker in self.workers:
@@ -135,6 +143,7 @@ class Load:
         self._check_watches(allows_gaps)
         self._check_replicas([*keys, *FIXED])
         jobs.join()
+        loops.join()
         refused = [call for call in self.history if call.operation["op"] == "delete" and call.answer.code == "disk_full"]
         if refused and not allows_refused_deletes:
             self.journal.violation("full disk", f"a delete was refused although the reserve had room: {refused[0]}")

@@ -87,7 +87,7 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> t
     programs = (arguments.programs or tools).resolve()
     if (programs / "python-distrikv").is_dir():
         (folder / "distrikv").symlink_to(programs / "python-distrikv")
-    path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage"]
+    path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage", ROOT / "tests/contract"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
                str(arguments.seconds), arguments.shape, "secure" if arguments.secure else "open",

@@ -2,15 +2,16 @@
 
 import unittest
 
-from job_history import EFFECTS, FINISHERS, HOLD_S, JOBS, ORDERS, TRIES, Call, history_problems, state_problems
+from job_history import (EFFECTS, ENDINGS, FINISHERS, HOLD_S, JOBS, LOOP_EFFECTS, ORDERS, OWN_ERROR, TRIES, Call, history_problems, loop_problems,
+                         state_problems)
 
 BASE = JOBS + "{mail}.queue/"
-READY, DEAD = {f"{BASE}ready/1": "j"}, {f"{BASE}dead/1": "j"}
+READY = {f"{BASE}ready/1": "j"}
 ORDER = {ORDERS + "j": "j"}
 
 
 def call(kind, at, try_number=0, outcome="ok", **fields):
-    return Call(kind, "j", try_number, outcome=outcome, **{"invoked": at, "returned": at + 0.1, **fields})
+    return Call(kind, "j", try_number, outcome=outcome, **{"claim": try_number, "invoked": at, "returned": at + 0.1, **fields})
 
 
 def finish(at, try_number, outcome="ok"):
@@ -21,6 +22,15 @@ def effect(try_number, count=1):
     return {EFFECTS + "j": str(count), FINISHERS + "j": str(try_number)}
 
 
+def dead(error, job="j"):
+    return {f"{BASE}dead/1": job, f"{BASE}errors/1": f"17 1 {error}"}
+
+
+def of_queue(kind, at, outcome="ok", queue=""):
+    return Call(kind, queue=queue, outcome=outcome, invoked=at, returned=at + 0.1)
+
+
+DEAD = dead("its hold ended")
 ADD, FIRST, SECOND = call("add", 0), call("take", 1, 1), call("take", 10, 2)
 
 
@@ -78,18 +88,19 @@ class Checks(unittest.TestCase):
 
     def test_tries_rise_within_their_limit(self):
         self.expect(history_problems([ADD, FIRST, call("take", 10, 1)]), "got try 1 after try 1")
+        self.expect(history_problems([ADD, FIRST, call("take", 10, 1, claim=2)]), "got try 1 after try 1")
         self.expect(history_problems([ADD, SECOND, call("take", 20, 1)]), "got try 1 after try 2")
         self.expect(history_problems([ADD, call("take", 1, TRIES + 1)]), f"of {TRIES}")
 
     def test_only_the_newest_receipt_finishes(self):
         for at in 2, 11:
             self.expect(history_problems([ADD, FIRST, SECOND, finish(at, 1)]), "finished by try 1, but also got try 2")
-        self.expect(state_problems([ADD, FIRST, SECOND, finish(11, 1, "unknown")], effect(1)), "effect of try 1, but also got try 2")
+        self.expect(state_problems([ADD, FIRST, SECOND, finish(11, 1, "unknown")], effect(1)), "effect of claim 1, but also got try 2")
         self.expect(history_problems([ADD, FIRST, finish(100, 1)]))
 
     def test_an_ended_receipt_does_nothing(self):
-        for kind in "extend", "give back", "finish":
-            for end in SECOND, call("give back", 2, 1):
+        for kind in "extend", "finish", *ENDINGS:
+            for end in SECOND, *(call(ending, 2, 1) for ending in ENDINGS):
                 self.expect(history_problems([ADD, FIRST, end, call(kind, 11, 1)]), f"ended receipt of try 1 to {kind}")
 
     def test_each_effect_happens_once(self):
@@ -109,3 +120,52 @@ class Checks(unittest.TestCase):
             for at in 2, 12, 20:
                 self.assertEqual(bool(state_problems(history, state, at, at + 1)), at != right, (state, at))
             self.expect(state_problems(history, state, 2, 20))
+
+    def test_a_snooze_uses_no_try(self):
+        for outcome, at, number, words in (("ok", 2.5, 1, None), ("unknown", 2.5, 1, None), ("unknown", 2.5, 2, None),
+                                           ("refused", 9, 1, "got try 1 after try 1"), ("ok", 2.5, 2, "got try 2 instead of 1 after its snooze"),
+                                           ("ok", 2 + HOLD_S, 2, None), ("ok", 2 + HOLD_S, 3, "got try 3 instead of 1")):
+            self.expect(history_problems([ADD, FIRST, call("snooze", 2, 1, outcome), call("take", at, number, claim=2)]), words)
+        self.expect(history_problems([ADD, SECOND, call("snooze", 11, 2), call("take", 12, 1, claim=3)]), "got try 1 after try 2")
+
+    def test_a_job_that_was_set_aside_returns_only_by_a_revival_and_with_all_tries(self):
+        history = [ADD, SECOND, call("set aside", 11, 2, text="why")]
+        for revived_at, outcome, number, words in ((11.2, "ok", 1, None), (1, "unknown", 1, None), (11.2, "ok", 3, "got try 3 instead of 1"),
+                                                   (11.2, "refused", 3, "had set it aside"), (1, "ok", 3, "had set it aside"),
+                                                   (20, "ok", 3, "had set it aside")):
+            revival = call("revive", revived_at, outcome=outcome, text="why")
+            self.expect(history_problems([*history, revival, call("take", 11.5, number, claim=3)]), words)
+
+    def test_a_dead_job_has_its_error(self):
+        mine, bare = OWN_ERROR + "1", {f"{BASE}dead/1": "j"}
+        for outcome, state, words in (("ok", dead(mine), None), ("unknown", dead(mine), None), ("unknown", DEAD, None), ("ok", DEAD, "instead of"),
+                                      ("refused", dead(mine), "nobody gave it"), ("unknown", bare, "without an error"),
+                                      ("unknown", READY | {f"{BASE}errors/1": "17 1 old"}, "errors/1 has no job")):
+            self.expect(state_problems([ADD, FIRST, call("set aside", 2, 1, outcome, text=mine)], state), words)
+        self.expect(state_problems([ADD, FIRST, call("set aside", 2, 1, text=mine), call("revive", 3)], DEAD))
+        self.expect(state_problems([ADD, FIRST], bare, has_errors=False))
+        for text, words in (mine, None), ("", "without an error"), (OWN_ERROR + "2", "nobody gave it"):
+            self.expect(history_problems([ADD, FIRST, call("set aside", 2, 1, text=mine), call("revive", 3, text=text)]), words)
+
+    def test_no_job_is_taken_while_a_pause_is_certain(self):
+        pause, resume, words = of_queue("pause", 5), of_queue("resume", 15), "j was taken while"
+        for calls, expected in (([pause, resume], words), ([pause], words), ([pause, of_queue("resume", 7, "refused")], words),
+                                ([of_queue("resume", 1), pause], words), ([pause, of_queue("resume", 7, queue="other")], words),
+                                ([of_queue("pause", 5, "unknown")], None), ([of_queue("pause", 5, queue="other")], None),
+                                ([of_queue("resume", 1, "unknown"), pause], None), ([pause, of_queue("resume", 10.05)], None),
+                                ([of_queue("pause", 9.95), resume], None)):
+            self.expect(history_problems([ADD, *calls, SECOND]), expected)
+        waiting = call("take", 1, 1, returned=9)
+        self.expect(history_problems([ADD, pause, waiting, resume]))
+        self.expect(history_problems([call("add", 8), pause, waiting, resume]), words)
+
+    def test_the_loops_lose_no_job_and_repeat_no_effect(self):
+        for job, is_acknowledged, returned, state, words in (
+                ("j finish=key", True, set(), {LOOP_EFFECTS + "j": "1"}, None), ("j finish=key", True, {"j"}, {}, "j was lost"),
+                ("j finish=key", False, set(), {}, None), ("j finish=key", False, {"j"}, {}, "j was lost"),
+                ("j finish=key", False, set(), {LOOP_EFFECTS + "j": "2"}, "took effect 2 times"),
+                ("j", True, {"j"}, {}, None), ("j", True, set(), {}, "j was lost"), ("j", True, {"j"}, DEAD, "still in dead/"),
+                ("j", False, set(), READY, None), ("j", True, {"j"}, {f"{BASE}tries/1": "1"}, "has no job"),
+                ("j permanent=j", True, set(), dead("Error: j", "j permanent=j"), None), ("j permanent=j", True, set(), {}, "j was lost"),
+                ("j permanent=j", True, set(), dead("other", "j permanent=j"), "with its error")):
+            self.expect(loop_problems({job: is_acknowledged}, returned, state), words)

@@ -79,7 +79,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     compression = CompressionLoad(hosts, commands, choice("compression")) if has_command("compression") else None
     load = Load(hosts, tools, seed, journal, cluster.credentials)
     load.start_transactions()
-    load.start_jobs()
+    load.start_jobs(lambda: next(iter(list(cluster.old_nodes.values())), None))
     if load.coordination:
         load.coordination.write_pairs()
     backups = Backups(cluster, load, choice) if has_command("restore") else None

@@ -8,12 +8,12 @@ import random
 from commands import Commands
 from compression_load import ORDERS
 from history import LINEAR
-from job_history import JOBS
+from job_history import JOBS, LOOPS
 from machines import Machines
 from nodes import eventually
 from quota_load import QUOTAS
 
-CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", ORDERS, JOBS, LINEAR.decode())
+CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", ORDERS, JOBS, LOOPS, LINEAR.decode())
 
 
 def add_client_user(cluster: Machines) -> pathlib.Path:

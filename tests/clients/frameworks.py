@@ -51,7 +51,7 @@ class Frameworks(WebServerTest):
         self.check_logins(lambda: self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test"))
 
     def test_an_express_login_survives_the_move_from_redis(self) -> None:
-        self.install_express("connect-redis@8.1.0", "redis@4.7.1")
+        self.install_express("connect-redis@11.0.0", "redis@6.4.0")
         old = self.enterContext(RedisServer(self.nodes))
         imports = 'import { RedisStore } from "connect-redis";\nimport { createClient } from "redis";\n'
         store = f'new RedisStore({{ client: await createClient({{ url: "{old.url}" }}).connect() }})'

@@ -3,6 +3,7 @@
 
 It uses the Go in PATH, and conda-forge's in build/tools."""
 
+import collections
 import contextlib
 import json
 import os
@@ -199,6 +200,72 @@ class Service(SystemTest):
         self.assertLess(count("dials"), count("failed"), "each caller that gave up has cost a connection")
         service.communicate(timeout=PATIENCE_S)
         self.assertEqual(service.returncode, 0)
+
+
+class SharedBatches(SystemTest):
+    """go_counters.go, under the race detector. It checks each sum itself."""
+
+    program = go_door.BUILD / "counters-race"
+    keys = [f"n/{number}" for number in range(40)]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        subprocess.run(["go", "build", "-race", "-o", cls.program, TESTS / "clients/go_counters.go"], cwd=MODULE,
+                       env=os.environ | go_door.GO_SETTINGS, check=True)
+
+    def start(self, cluster: Cluster, names: str, keys: list[str], **credentials: str) -> None:
+        urls = [f"{'https' if credentials else 'http'}://{cluster.hosts[name]}:8080" for name in names]
+        self.counters = self.enterContext(subprocess.Popen([self.program, *urls], bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                           env={"KEYS": " ".join(keys), "GORACE": "halt_on_error=1", **credentials}))
+        self.addCleanup(self.counters.kill)
+
+    def counts(self) -> collections.Counter[str]:
+        assert self.counters.stdin and self.counters.stdout
+        self.assertIsNone(self.counters.poll(), "the program has ended")
+        self.counters.stdin.write(b"\n")
+        return collections.Counter(json.loads(self.counters.stdout.readline()))
+
+    def wait_for_more(self, keys: list[str], form: str = "0 {}") -> None:
+        before = self.counts()
+        eventually(lambda: (more := self.counts() - before) and all(more[form.format(key)] >= 10 for key in keys), "each caller goes on")
+
+    def test_increments_count_once_through_a_migration_and_two_failovers(self) -> None:
+        cluster = self.cluster({"s1": ["a", "b", "c"]})
+        self.start(cluster, "abc", self.keys)
+        self.wait_for_more(self.keys)
+        self.succeeds(cluster.cli("shard", "add", "s2", "b", "c", "a"))
+        self.wait_for_more(self.keys)
+        cluster.wait_for_successors(*cluster.running())
+        cluster.freeze(frozen := cluster.primary("s1"))
+        self.wait_for_more(self.keys)
+        cluster.thaw(frozen)
+        cluster.wait_healthy()
+        cluster.kill_primary("s1")
+        self.wait_for_more(self.keys)
+
+    def test_a_frozen_or_dead_shard_delays_no_other(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
+        sound = [key for key in self.keys if cluster.http("a", "GET", f"/v1/kv/{key}").headers["X-Shard"] == "s1"]
+        self.start(cluster, "a", self.keys)
+        self.wait_for_more(self.keys)
+        for fault, repair in (cluster.freeze, cluster.thaw), (cluster.kill, cluster.start):
+            fault("b")
+            self.wait_for_more(sound)
+            repair("b")
+            self.wait_for_more(self.keys)
+
+    def test_a_forbidden_key_fails_only_its_own_users_call(self) -> None:
+        cluster, tokens = self.cluster(**ONE_NODE, secure=True), []
+        for user in "ada", "bob":
+            file = cluster.folder / f"{user}.json"
+            self.succeeds(cluster.cli("user", "add", user, "--write", f"{user}/", "--out", str(file)))
+            tokens.append(json.loads(file.read_text())["token"])
+        ada, bob = [f"ada/{key}" for key in self.keys], ["bob/n"]
+        self.start(cluster, "a", ada + bob, CA=(cluster.credentials_folder / "ca.pem").read_text(), TOKENS=" ".join(tokens))
+        expected = {"0 {}": ada, "0 {} forbidden": bob, "1 {}": bob, "1 {} forbidden": ada}
+        for form, keys in expected.items():
+            self.wait_for_more(keys, form)
+        self.assertCountEqual(self.counts(), [form.format(key) for form, keys in expected.items() for key in keys])
 
 
 class Workers(SystemTest):

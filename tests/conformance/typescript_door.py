@@ -10,7 +10,7 @@ from collections.abc import Callable
 from http_driver import HttpDriver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MODULES = {"ts": "dist/index.js", "ts-node": "dist/node/index.js"}  # of `distrikv` and `distrikv/node`, by the name in reports
+MODULES = {"ts": "dist/index.js", "ts-node": "dist/node/index.js"}  # of `distrikv/fetch` and `distrikv/node`, by the name in reports
 # A note for the report if the door cannot run here, else None.
 ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "tsc") if not shutil.which(tool)), None)
 

@@ -17,6 +17,7 @@ class FurtherClient:
     urls: Sequence[str]
     max_calls: int = 0  # zero: the library's default
     skips_check: bool = False  # it does not read the topology
+    token: str = ""  # empty: none
 
 
 @dataclasses.dataclass

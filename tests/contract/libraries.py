@@ -50,10 +50,10 @@ def typescript(name: str, checkout: pathlib.Path) -> Command:
 
 
 @functools.cache
-def go(checkout: pathlib.Path) -> Command:
-    driver = checkout / "build/go/contract-driver"
+def go(checkout: pathlib.Path, source: pathlib.Path = DRIVERS / "driver.go") -> Command:
+    driver = checkout / f"build/go/contract-{source.stem}"
     driver.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["flock", driver.with_name("lock"), "go", "build", "-o", driver, DRIVERS / "driver.go"],
+    subprocess.run(["flock", driver.with_name("lock"), "go", "build", "-o", driver, source],
                    cwd=checkout / "gateway/go", env=os.environ | go_door.GO_SETTINGS, check=True)
     return [driver]
 

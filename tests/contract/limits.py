@@ -11,14 +11,14 @@ SOURCES = {"go": ("go", "*.go"), "ts": ("typescript/src", "**/*.ts")}
 # These have only formats, hashes and random names, or serve a framework through the client's public methods.
 OTHER_FILES = re.compile(r"(.*_test|xxh3|lineage|version|versions|slots|sha256|random|bytes|errors|express_session)\.(go|ts)")
 # A job queue's format, and the defaults and bounds of its options. The queue's other files are checked.
-JOB_FILES = re.compile(r"job_(format|options)\.go|(layout|sha256|job_options)\.ts")
+JOB_FILES = re.compile(r"job_(format|options)\.go|(layout|job_options)\.ts")
 COMMENT_OR_TEXT = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`[^`]*`|(?<=[ (!])/[^ /*](?:\\.|[^/\\\n])*/""", re.DOTALL)
 # Numbers that are no limits.
 OTHER_NUMBERS = re.compile("|".join((
     r"(status|StatusCode) [<>=!]+ \d{3}|expect\([\d, ]+\)|443 : 80|status: \d{3}|path\.split\(, 3\)",  # HTTP
     r"(Parse|Format|Append)(Int|Uint)\(.*?, 10(, \d+)?\)|0x7f|colon \+ 2|\[2\]uint|= \[2\]shardID|slotCount = \d+|maxKeyBytes = \d+",  # formats
     r"\) [*/] time\.\w+|[%/]time\.\w+|(Truncate|Round)\(time\.\w+|percent / 100|1000 \* Math",  # units
-    r"random\(\) [*/] [\d *]+|Uint32Array\(4\)|\[16\]byte",  # random values
+    r"random\(\) [*/] [\d *]+|\[16\]byte",  # random values
     r"= (0, )?1, 2(, \d)*|RANKS = .*")))  # enumerations
 NUMBER = re.compile(r"(?<![\w.])(?![01]n?(?![\w.]))\d|\btime\.(Nanosecond|Microsecond|Millisecond|Second|Minute|Hour)\b")
 UNITS_MS = {"Millisecond": 1, "Second": 1000, "Minute": 60_000, "Hour": 3_600_000}

@@ -2,11 +2,20 @@
 
 import asyncio
 import contextlib
+import enum
 import functools
 import threading
+from collections.abc import Callable
 
 PORTS = 7001, 8080
 ACCEPT_BACKLOG = 4096
+
+
+class Loss(enum.Enum):
+    """What the relay drops. It then closes the connection."""
+
+    REQUEST = enum.auto()
+    REPLY = enum.auto()
 
 
 class Relay:
@@ -15,6 +24,10 @@ class Relay:
         self.target = target  # of new connections
         self.connections = 0  # accepted so far
         self.messages = 0  # reads from clients: one for each small request, if they come one by one
+        self.inspect: Callable[[bytes], Loss | None] = lambda _: None  # sees each read from a client
+        self.reply_delay_s: Callable[[bytes], float] = lambda _: 0  # likewise
+        self._delays: dict[asyncio.StreamWriter, float] = {}  # of the connections' next replies
+        self._doomed: set[asyncio.StreamWriter] = set()  # connections whose next reply is lost
         self._idle: set[asyncio.StreamWriter] = set()  # connections on which the node has spoken last
         self._stop = asyncio.Event()
         self._runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
@@ -45,9 +58,19 @@ class Relay:
         with contextlib.closing(sink), contextlib.suppress(OSError):
             while data := await source.read(1 << 16):
                 if sink is client:
+                    if client in self._doomed:
+                        return
+                    if client in self._delays:
+                        await asyncio.sleep(self._delays.pop(client))
                     self._idle.add(client)
                 else:
                     self._idle.discard(client)
                     self.messages += 1
+                    if (loss := self.inspect(data)) is Loss.REQUEST:
+                        return
+                    if loss is Loss.REPLY:
+                        self._doomed.add(client)
+                    if delay := self.reply_delay_s(data):
+                        self._delays[client] = delay
                 sink.write(data)
                 await sink.drain()

@@ -14,10 +14,13 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
 
 import scenarios  # noqa: E402
+import worker_scenarios  # noqa: E402
 from comparison import Comparison, ComparisonOverHttp  # noqa: E402
 from contest import Contest  # noqa: E402
 from libraries import LIBRARIES, Library, checkout_of  # noqa: E402
 from traffic import SlowTraffic, Traffic  # noqa: E402
+from worker_process import LANGUAGES  # noqa: E402
+from worker_test import SideBySide, WorkerTest  # noqa: E402
 
 MODES = "plain", "secure"
 IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
@@ -25,8 +28,8 @@ IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forw
 
 def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
     base = scenarios.HttpLibrary if library.uses_http else scenarios.AnyLibrary
-    if library.name.startswith("ts") and mode == "secure":
-        base = scenarios.LibraryWithTokenFunction
+    if library.uses_http and mode == "secure":
+        base = scenarios.LibraryWithTokenFunction if library.name.startswith("ts") else scenarios.SecureHttpLibrary
     bases = {mode: base}
     if mode == "plain" and library.name != "cpp":  # a release's C++ client takes minutes to build
         bases["comparison"] = ComparisonOverHttp if library.uses_http else Comparison
@@ -38,6 +41,13 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
         yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
 
 
+def worker_tests_of(language: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
+    attributes = {"__module__": language.replace("-", "_"), "language": language, "checkout": checkout}
+    for group in worker_scenarios.GROUPS:
+        case = unittest.skipIf(LANGUAGES[language], LANGUAGES[language])(type(group.__name__, (group,), attributes))
+        yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
+
+
 def part_of(test: unittest.TestCase, mode: str) -> str:
     if isinstance(test, Contest):
         return type(test).__name__
@@ -46,11 +56,11 @@ def part_of(test: unittest.TestCase, mode: str) -> str:
 
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py, comparison.py and traffic.py")
-    parser.add_argument("--client", action="append", choices=[library.name for library in LIBRARIES], help="may be repeated")
+    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names of the tests")
+    parser.add_argument("--client", action="append", choices=[*(library.name for library in LIBRARIES), "cli"], help="may be repeated")
     parser.add_argument("--mode", choices=MODES)
-    parser.add_argument("--part", choices=("ci", "rest", "comparison", "traffic", "slow_traffic"),
-                        help="the scenarios that CI runs, the others, or a part of the comparison with released clients")
+    parser.add_argument("--part", choices=("ci", "rest", "comparison", "traffic", "slow_traffic", "workers"),
+                        help="the scenarios that CI runs, the others, a part of the comparison with released clients, or the workers' rules")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
     parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()
@@ -59,13 +69,18 @@ def main() -> bool:
              for mode in MODES if options.mode in (None, mode)
              for test in tests_of(library, mode, checkout)
              if re.search(options.scenario, test.id()) and options.part in (None, part_of(test, mode))]
+    if options.part in (None, "workers") and options.mode != "secure":
+        tests += [test for language in LANGUAGES if not options.client or language in options.client
+                  for test in worker_tests_of(language, checkout) if re.search(options.scenario, test.id())]
     if options.k:
         tests = [test for test in tests if any(fnmatch.fnmatchcase(test.id(), pattern) for pattern in options.k)]
     if not tests:
         parser.error("no test matches")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # for the relays
-    return unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests)).wasSuccessful()
+    suite = unittest.TestSuite(test for test in tests if not isinstance(test, WorkerTest))
+    suite.addTest(SideBySide(test for test in tests if isinstance(test, WorkerTest)))
+    return unittest.TextTestRunner(verbosity=2).run(suite).wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -6,9 +6,10 @@ and repeats it until it has one.
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
-from application import Application, Call
+from application import Application, Call, FurtherClient
 from contract_test import NODES, ContractTest
 from nodes import eventually
 
@@ -168,6 +169,68 @@ class AnyLibrary(ContractTest):
 class HttpLibrary(AnyLibrary):
     """These clients choose among nodes that forward, and work behind proxies."""
 
+    def writers(self, nodes: str, timeout_ms: int, tokens: Sequence[str] = ()) -> Application:
+        """Has a further client for each token, or one for the admin. Unless they use fetch, their writes have begun to share requests."""
+        tokens = tokens or [json.loads(self.nodes.credentials.read_text())["token"] if self.secure else ""]
+        urls = [self._url(f"{self.relays[node].host}:8080") for node in nodes]
+        application = self.application(nodes, timeout_ms, further=[FurtherClient(urls, token=token) for token in tokens])
+
+        def shares_requests(client: int) -> bool:
+            before = sum(relay.messages for relay in self.relays.values())
+            calls = application.start_all(Call("put", "public/first", client=client) for _ in range(CALLERS))
+            return all([call.succeeds() for call in calls]) and (
+                self.library.name == "ts" or sum(relay.messages for relay in self.relays.values()) - before < CALLERS)
+
+        for client in range(1, len(tokens) + 1):
+            eventually(lambda: shares_requests(client), "concurrent writes share requests")
+        return application
+
+    def test_concurrent_writes_wait_for_no_other_shard(self) -> None:
+        self.start_nodes(ON_A_AND_C, relayed=True)
+        application = self.writers("ab", LONG_TIMEOUT_MS)
+        keys = [key for pair in zip(self.keys("s1", 10, "count/%d"), self.keys("s2", 10, "count/%d")) for key in pair]
+        for fault, repair in (self.nodes.freeze, self.nodes.thaw), (self.nodes.kill, self.nodes.start):
+            fault("c")
+            stalled = []
+            for _ in range(3):
+                calls = application.start_all(Call("increment", key, client=1) for key in keys)
+                for call in calls[::2]:
+                    call.result()
+                stalled += calls[1::2]
+            self.assert_pending(stalled)
+            repair("c")
+            for call in stalled:
+                call.result()
+        self.assertEqual(self.stored("count/"), dict.fromkeys(keys, "6"))
+
+    def test_concurrent_increments_count_once_through_a_migration_and_a_frozen_primary(self) -> None:
+        self.start_nodes(REPLICATED, relayed=True)
+        application = self.writers(NODES, 30_000)
+        keys = [f"count/{number}" for number in range(CALLERS)]
+        waves = 0
+
+        def increment_all(fault: Callable[[], None] = lambda: None) -> None:
+            nonlocal waves
+            calls = application.start_all(Call("increment", key, client=1) for key in keys)
+            fault()
+            for call in calls:
+                call.result()
+            waves += 1
+
+        with ThreadPoolExecutor() as pool:
+            migration = pool.submit(self.nodes.cli, "shard", "add", "s2", *"bca")
+            while not migration.done():
+                increment_all(lambda: time.sleep(0.02))
+        self.succeeds(migration.result())
+        self.assertLessEqual(set(self.keys("s2", 5, "count/%d")), set(keys), "some keys have moved")
+        self.nodes.wait_healthy()
+        primary = self.nodes.primary("s2")
+        increment_all(lambda: self.nodes.freeze(primary))
+        increment_all()
+        self.nodes.thaw(primary)
+        increment_all()
+        self.assertEqual(self.stored("count/"), dict.fromkeys(keys, str(waves)))
+
     def test_a_stream_of_calls_to_a_frozen_shard_delays_no_other(self) -> None:
         self.start_nodes(ON_A_AND_C)
         keys = self.keys("s2", 30)  # 150 a second, each held for seconds, need more connections than a client has
@@ -233,16 +296,33 @@ class HttpLibrary(AnyLibrary):
         self.assertEqual([application.run("get", key) for key in keys], ["2"] * len(keys))
 
 
-class LibraryWithTokenFunction(HttpLibrary):
+class SecureHttpLibrary(HttpLibrary):
+    def add_user(self, name: str, *grants: str) -> str:
+        """Returns the token. The grants must allow reading public/."""
+        file = self.nodes.folder / f"{name}.json"
+        self.succeeds(self.nodes.cli("user", "add", name, *grants, f"--out={file}"))
+        for node in NODES:
+            eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
+        return json.loads(file.read_text())["token"]
+
+    def test_concurrent_writes_of_two_users_keep_their_own_rights(self) -> None:
+        self.start_nodes(ON_A, relayed=True)
+        users = {1: "ada", 2: "bob"}  # by client
+        application = self.writers(NODES, LONG_TIMEOUT_MS, [self.add_user(user, "--write=public/", f"--write=of/{user}/") for user in users.values()])
+        keys = [f"of/{user}/{number}" for number in range(10) for user in users.values()]
+        for _ in range(3):
+            for call in application.start_all(Call("increment", key, client=client) for key in keys for client in users):
+                self.assertEqual(call.succeeds(), users[call.client] in call.key, call)
+                self.assertTrue(call.error is None or "has no write grant" in call.error, call)
+        self.assertEqual(self.stored("of/"), dict.fromkeys(keys, "3"))
+
+
+class LibraryWithTokenFunction(SecureHttpLibrary):
     """TypeScript on a secure cluster."""
 
     def test_each_call_has_its_callers_token(self) -> None:
         self.start_nodes(ON_A)
-        file = self.nodes.folder / "guest.json"
-        self.succeeds(self.nodes.cli("user", "add", "guest", "--read=public/", f"--out={file}"))
-        for node in NODES:
-            eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
-        application, guest = self.application(), json.loads(file.read_text())["token"]
+        application, guest = self.application(), self.add_user("guest", "--read=public/")
         for tokens in ["", guest] * 3, [guest, ""] * 3:
             calls = application.start_all(Call("get", self.key, token=token) for token in tokens)
             outcomes = [call.value if call.succeeds() else call.error.partition(":")[0] for call in calls]

@@ -3,6 +3,7 @@
 import copy
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -10,7 +11,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-from distrikv import Forbidden, slot_of
+from distrikv import Client, Forbidden, QueueCounts, slot_of
 from distrikv.django import Cache
 from manual import Page
 from nodes import PATIENCE_S, ROOT, eventually
@@ -95,6 +96,28 @@ class DebianDjango(WebServerTest):
         self.assertEqual((visitor.text("POST", "/visits"), visitor.text("GET", "/me")), ("1", visitor.name))
         copy.deepcopy(visitor).text("POST", "/logout")
         self.assertEqual(visitor.text("GET", "/me"), "")
+
+    def test_the_worker_of_the_manual_outlasts_closed_database_connections(self) -> None:
+        folder = self.nodes.folder
+        settings, _, _, sign_up, command, *_ = Page(ROOT / "gateway/docs/frameworks.md").blocks("python")
+        (folder / "shop/management/commands").mkdir(parents=True)
+        (folder / "shop/management/commands/welcome.py").write_text(command)
+        (folder / "page_settings.py").write_text(settings.replace("127.0.0.", self.nodes.network))
+        (folder / "page_sign_up.py").write_text(sign_up)
+        manage = [self.python, shutil.copy(APPLICATIONS / "django_jobs.py", folder)]
+        options = {"cwd": folder, "env": {"PYTHONPATH": installed}, "text": True, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        queue = self.enterContext(Client(self.endpoints, PATIENCE_S)).queue("shop/welcome")
+        self.succeeds(subprocess.run([*manage, "sign-up"], timeout=PATIENCE_S, check=False, **options))
+        self.assertEqual(queue.counts().ready, 12)
+
+        worker = self.enterContext(subprocess.Popen([*manage, "welcome"], **options))
+        self.addCleanup(worker.kill)
+        eventually(lambda: queue.counts() == QueueCounts(0, 0, 0, 0) or any(queue.jobs("delayed")), "the jobs have run")
+        worker.terminate()
+        mails, errors = worker.communicate(timeout=PATIENCE_S)
+        self.assertNotIn("failed", errors)
+        self.assertEqual(worker.returncode, 0, errors)
+        self.assertCountEqual(re.findall(r"To: (\S+)@", mails), [f"user{number}" for number in range(12)])
 
 
 @unittest.skipUnless((TOOLS / "bin/django-admin").exists(), "needs scripts/install-dependencies --clients, with micromamba")

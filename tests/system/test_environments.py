@@ -18,6 +18,10 @@ import distrikv, sys
 with distrikv.Client(sys.argv[1]) as client:
     events = client.watch("city", initial=True)
     print(client.get("city").decode(), next(event for event in events if event.key).value.decode())
+    queue = client.queue("mail")
+    queue.add("job")
+    queue.take().finish()
+    print(queue.counts().held)
 """
 
 
@@ -40,7 +44,7 @@ class Networks(SystemTest):
         self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
         self.succeeds(cluster.cli("shard", "add", "second", "node-1"))
         read = subprocess.run([sys.executable, "-c", PYTHON_CLIENT, cluster.rpc("node-1")], capture_output=True, text=True, check=False)
-        self.assertEqual(self.succeeds(read), "Delhi Delhi\n")
+        self.assertEqual(self.succeeds(read), "Delhi Delhi\n0\n")
 
     def test_the_python_client_finds_the_default_nodes_of_the_cli(self) -> None:
         isolate()

@@ -3,9 +3,13 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import http.server
 import os
+import re
 import signal
+import socket
+import sqlite3
 import subprocess
 import sys
 import threading
@@ -14,7 +18,7 @@ import urllib.parse
 from unittest import mock
 
 import distrikv
-from distrikv import job_queue, queue_requests, watch_requests
+from distrikv import queue_requests, watch_requests, worker_requests
 from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
 
@@ -133,12 +137,141 @@ class OneNode(QueueTest):
             eventually(lambda: self.queue.counts() == EMPTY._replace(dead=2), "both are set aside")
         self.assertEqual([error[1:] for error in errors if error[0] == bad], [(1, KeyError), (2, KeyError), (3, KeyError)])
         self.assertEqual(self.kv.get("done"), b"yes")
-        self.assertCountEqual(self.queue.dead(), [(bad, b"bad", "text/plain"), (other, b"bad too", None)])
+        self.assertCountEqual([(*job[:3], job.error.splitlines()[0], job.tries) for job in self.queue.dead()],
+                              [(bad, b"bad", "text/plain", "KeyError: b'bad'", 3), (other, b"bad too", None, "KeyError: b'bad too'", 3)])
         self.assertEqual([self.queue.delete_dead(other), self.queue.revive(other), self.queue.revive(), self.queue.delete_dead()], [1, 0, 1, 0])
 
         with self.assertLogs("distrikv", "ERROR") as logs, self.working(self.queue, handle, first_pause=3600, longest_pause=3600):
             eventually(lambda: self.queue.counts().delayed, "it waits for its second try")
         self.assertIn(f"try 1 of job {bad}", logs.output[0])
+
+    def test_queues_and_jobs_are_listed_paused_and_resumed(self):
+        kind = 'text/plain; name="café"'
+        held, ready = self.queue.add("held", content_type=kind), self.queue.add(b"\xff")
+        delayed, other = self.queue.add("delayed", delay=3600), self.kv.queue("shop/é ?/x")
+        other.add("job")
+        self.kv.queue("top").add("job")
+        job = self.queue.take(hold=600)
+        self.queue.pause()
+        self.assertEqual((job.content_type, self.queue.take(), self.queue.counts().paused), (kind, None, True))
+        self.assertEqual([(one.id, one.value, one.content_type, one.tries, one.worker) for state in ("held", "ready", "delayed") for one in self.queue.jobs(state)],
+                         [(held, b"held", kind, 1, f"{socket.gethostname()}:{os.getpid()}"), (ready, b"\xff", None, 0, None), (delayed, b"delayed", None, 0, None)])
+        listed = self.kv.queues()
+        self.assertEqual(({name: (*counts[:4], counts.paused) for name, counts in listed.queues.items()}, listed.incomplete),
+                         ({"shop/mail": (1, 1, 1, 0, True), other.name: (1, 0, 0, 0, False), "top": (1, 0, 0, 0, False)}, None))
+        self.assertEqual([list(self.kv.queues(folder).queues) for folder in ("shop/", "shop/é ?", "none/")], [["shop/mail", other.name], [other.name], []])
+
+        async def test(client, queue):
+            await queue.resume()
+            await (await queue.take()).snooze()
+            self.assertEqual([(one.id, one.tries) async for one in queue.jobs()], [(ready, 0)])
+            await queue.pause()
+            self.assertTrue((await client.queues("shop")).queues["shop/mail"].paused)
+        self.run_async(test)
+
+    def test_any_error_gives_a_dead_job_a_text(self):
+        class Unprintable(distrikv.PermanentError):
+            def __str__(self):
+                raise ValueError
+
+        def handle(job, depth=0):
+            if depth < 200:  # a traceback that does not fit
+                return (lambda: handle(job, depth + 1))()
+            raise Unprintable() if job.value else distrikv.PermanentError("file \udcff")
+        self.kv.execute([distrikv.add_job("shop/mail", value) for value in ("", "unprintable")])
+        with self.working(self.queue, handle, on_error=lambda *_: None):
+            eventually(lambda: self.queue.counts().dead == 2, "both are set aside")
+        first, second = (job.error for job in self.queue.dead())
+        self.assertRegex(first, r"(?s)\APermanentError: file \?\n.*raise Unprintable")
+        self.assertRegex(second, r"\AUnprintable: ")
+
+    def test_a_dead_jobs_error_names_its_cause_and_has_only_the_applications_frames(self):
+        def handle(job):
+            try:
+                self.queue.revive(job)
+            except TypeError as error:
+                raise distrikv.PermanentError from error
+        self.queue.add("")
+        with self.working(self.queue, handle, on_error=lambda *_: None):
+            eventually(lambda: self.queue.counts().dead, "it is set aside")
+        (dead,) = self.queue.dead()
+        self.assertRegex(dead.error, r"\APermanentError: TypeError: job_id must be a str, such as job.id, not Job\n")
+        self.assertEqual(re.findall(r'File "(.*)", line', dead.error), [__file__] * 2)
+
+    def test_handlers_that_end_together_share_a_request(self):
+        """The requests that finish 200 jobs in 20 slots: about ten. The bound leaves room for threads that the system interrupts."""
+        original, sizes = worker_requests.WorkerRequests.finish_and_take, []
+
+        def finish_and_take(requests, receipts, count):
+            sizes.append(len(receipts))
+            return original(requests, receipts, count)
+        self.enterContext(mock.patch.object(worker_requests.WorkerRequests, "finish_and_take", finish_and_take))
+
+        async def test(_, queue):
+            async def handle(job):
+                pass
+            work = asyncio.create_task(queue.work(handle, concurrency=20, stop=(stop := asyncio.Event())))
+            await until(lambda: sum(sizes) == 400)
+            stop.set()
+            await work
+        self.kv.execute([distrikv.add_job("shop/mail", "job")] * 200)
+        with self.working(self.queue, lambda job: None, concurrency=20):
+            self.wait_until_empty(self.queue)
+        self.kv.execute([distrikv.add_job("shop/mail", "job")] * 200)
+        self.run_async(test)
+        self.assertEqual(self.queue.counts(), EMPTY)
+        self.assertLess(len(sizes), 80, sizes)
+
+    def test_a_lone_slot_keeps_its_thread_and_a_returned_cursor_is_a_success(self):
+        own = threading.local()
+
+        def handle(job):
+            own.database = getattr(own, "database", None) or sqlite3.connect(":memory:")
+            threads.add(threading.current_thread())
+            return own.database.execute("select 1")
+        threads = set()
+        with self.working(self.queue, handle):
+            for _ in range(5):
+                self.queue.add("job")
+                self.wait_until_empty(self.queue)
+        self.assertEqual(len(threads), 1)
+
+    def test_a_handlers_context_variables_reach_no_other_job(self):
+        user, seen = contextvars.ContextVar("user"), []
+
+        async def test(client, queue):
+            async def handle(job):
+                seen.append(user.get())
+                user.set(job.id)
+                if len(seen) == 3:
+                    stop.set()
+            user.set("caller")
+            await client.execute([distrikv.add_job("shop/mail", "job")] * 3)
+            await queue.work(handle, stop=(stop := asyncio.Event()))
+        self.run_async(test)
+        self.assertEqual(seen, ["caller"] * 3)
+
+    def test_a_late_cancellation_of_a_handlers_task_ends_no_worker(self):
+        errors = []
+
+        async def test(client, queue):
+            async def handle(job):
+                asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+                raise KeyError(job.value)
+
+            def on_error(_, error):
+                errors.append(type(error))
+                if len(errors) == 3:
+                    stop.set()
+            await client.execute([distrikv.add_job("shop/mail", "job")] * 3)
+            await queue.work(handle, stop=(stop := asyncio.Event()), tries=1, on_error=on_error)
+        self.run_async(test)
+        self.assertEqual((errors, self.queue.counts().dead), ([KeyError] * 3, 3))
+
+    def test_a_handlers_exit_ends_the_worker_and_uses_the_try(self):
+        self.queue.add("job")
+        self.assertRaises(SystemExit, self.queue.work, lambda job: sys.exit(3), first_pause=3600)
+        self.assertEqual([job.tries for job in self.queue.jobs("delayed")], [1])
 
     def test_a_slow_job_keeps_its_hold(self):
         self.queue.add("slow")
@@ -181,7 +314,7 @@ class OneNode(QueueTest):
         with self.assertRaises(distrikv.JobLost) as raised:
             self.kv.execute_atomically([distrikv.increment("effects"), distrikv.finish_job(late)])
         self.assertEqual(raised.exception.operation, 1)
-        for step in late.finish, late.extend, late.give_back:
+        for step in late.finish, late.extend, late.give_back, late.snooze, late.set_aside:
             self.assertRaises(distrikv.JobLost, step)
         self.assertRaises(distrikv.JobLost, self.kv.transact, lambda txn: work(txn, late))
         self.assertEqual(len(runs), 1)
@@ -198,7 +331,7 @@ class OneNode(QueueTest):
 
         def handle(job):
             self.nodes.http("a", "POST", f"/v1/receipts/{job.receipt}?delay=1h")
-            eventually(lambda: not job.held(), "the job is lost")
+            self.assertEqual((job.cancelled.wait(PATIENCE_S), job.held(), job.stopping.is_set()), (True, False, False))
         with self.working(self.queue, handle, hold=0.6, on_error=lambda job, error: errors.append(type(error))):
             eventually(lambda: errors, "the loss is reported")
         self.assertEqual(errors, [distrikv.JobLost])
@@ -240,7 +373,10 @@ class OneNode(QueueTest):
         self.assertRaisesRegex(distrikv.BadRequest, "invalid receipt", distrikv.finish_job, "bWFpbA.r.1-2.3-4")
         self.assertRaisesRegex(distrikv.BadRequest, "id", self.queue.delete_dead, "")
         self.assertRaisesRegex(ValueError, "delay", self.queue.add, "job", delay=-1)
-        for option, value in ("hold", 0.05), ("tries", 0), ("concurrency", 0), ("first_pause", float("nan")):
+        self.assertRaisesRegex(ValueError, "timestamp", self.queue.add, "job", delay=time.time() + 60)
+        self.assertRaisesRegex(ValueError, "timestamp", distrikv.add_job, "mail", "job", delay=time.time() + 60)
+        self.assertRaisesRegex(ValueError, r"dead\(\)", self.queue.jobs, "dead")
+        for option, value in ("hold", 0.05), ("tries", 0), ("concurrency", 0), ("first_pause", float("nan")), ("time_limit", 0), ("grace_period", -1):
             self.assertRaisesRegex(ValueError, option, self.queue.work, print, **{option: value})
         self.assertRaisesRegex(TypeError, "AsyncClient", self.queue.work, until)
         self.assertRaisesRegex(TypeError, "generator", self.queue.work, lambda job: (yield))
@@ -250,6 +386,8 @@ class OneNode(QueueTest):
         self.queue.add(largest := os.urandom(2**20))
         self.assertEqual((job := self.queue.take()).value, largest)
         self.assertRaisesRegex(ValueError, "execute_atomically", self.kv.execute, [distrikv.finish_job(job)])
+        self.assertRaisesRegex(ValueError, "timestamp", job.snooze, time.time() + 60)
+        self.assertRaisesRegex(TypeError, "str or an exception", job.set_aside, 5)
 
     def test_ctrl_c_lets_the_handler_end_and_takes_no_more(self):
         queue = self.kv.queue("signals")
@@ -259,16 +397,16 @@ class OneNode(QueueTest):
                                                     preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler)))
         self.addCleanup(worker.kill)
         self.assertEqual(worker.stdout.readline(), "began\n")
-        eventually(lambda: waiting_takes(self.nodes) == 2, "two takes wait")
+        eventually(lambda: waiting_takes(self.nodes) == 1, "a take waits")
         worker.send_signal(signal.SIGINT)
-        eventually(lambda: waiting_takes(self.nodes) == 0, "the takes are withdrawn")
+        eventually(lambda: waiting_takes(self.nodes) == 0, "the take is withdrawn")
         queue.add("second")
         self.assertEqual((worker.communicate("\n", PATIENCE_S)[0], worker.returncode), ("child 1\ninterrupted\n", 0))
         self.assertEqual(((job := queue.take()).value, job.try_number, queue.take()), (b"second", 1, None))
 
     def test_a_stop_runs_the_job_of_a_take_that_was_just_sent(self):
         self.enterContext(mock.patch.object(queue_requests, "_WITHDRAWAL_GRACE", PATIENCE_S))
-        self.enterContext(mock.patch.object(job_queue, "_SLICE", PATIENCE_S))
+        self.enterContext(mock.patch.object(worker_requests, "_WAIT", PATIENCE_S))
         stop, got = threading.Event(), []
         with concurrent.futures.ThreadPoolExecutor() as pool:
             work = pool.submit(self.queue.work, lambda job: got.append(job.value), stop=stop)
@@ -283,7 +421,7 @@ class OneNode(QueueTest):
 
     def test_close_ends_the_worker(self):
         with self.assertRaises(distrikv.ClientClosed), self.working(self.queue, print, concurrency=2) as work:
-            eventually(lambda: waiting_takes(self.nodes) == 2, "two takes wait")
+            eventually(lambda: waiting_takes(self.nodes) == 1, "a take waits")
             self.kv.close()
             work.result(PATIENCE_S)
 
@@ -362,13 +500,54 @@ class Faults(QueueTest):
     def test_a_worker_leaves_a_frozen_node(self):
         nodes = self.cluster({"s1": ["a", "b"]})
         nodes.wait_for_successors(*"abc")
-        self.enterContext(mock.patch.multiple(job_queue, _SLICE=1.0, _TAKE_PATIENCE=2.0))
+        self.enterContext(mock.patch.multiple(worker_requests, _WAIT=1.0, TAKE_PATIENCE=2.0))
         queue, got = self.client(nodes).queue("mail"), []
         with self.working(queue, lambda job: got.append(job.value), hold=1):
             eventually(lambda: nodes.metric(nodes.primary("s1"), "distrikv_http_waiting_requests") == 1, "a take waits at the primary")
             nodes.freeze(nodes.primary("s1"))
             self.client(nodes).queue("mail").add("job")
             eventually(lambda: got, "the job runs")
+
+    def test_a_lone_worker_does_not_retake_its_own_jobs_after_an_outage(self):
+        nodes = self.cluster(**ONE_NODE)
+        queue, tries, is_over = self.client(nodes).queue("mail"), [], threading.Event()
+        queue.add("job")
+
+        def handle(job):
+            tries.append(job)
+            is_over.wait(PATIENCE_S)
+        send = queue_requests.QueueRequests.send
+
+        async def delay_extensions(requests, base, request):
+            """So that a take would come first."""
+            while "/receipts/" in request.target() and not may_extend.is_set():
+                await requests.cluster.network.sleep(time.monotonic() + 0.05)
+            return await send(requests, base, request)
+        may_extend = threading.Event()
+        with mock.patch.object(queue_requests.QueueRequests, "send", delay_extensions), self.working(queue, handle, concurrency=2, hold=1):
+            try:
+                eventually(lambda: tries, "the job runs")
+                nodes.kill("a")
+                eventually(lambda: not tries[0].held(), "its hold has ended")
+                nodes.start("a")
+                time.sleep(1.5)  # longer than the pause between a take's attempts
+                may_extend.set()
+                eventually(lambda: tries[-1].held(), "it is held again")
+            finally:
+                may_extend.set()
+                is_over.set()
+        self.assertEqual(([job.try_number for job in tries], queue.counts()), ([1], EMPTY))
+
+    def test_takes_stay_at_the_primary_after_it_has_closed_an_idle_connection(self):
+        nodes = self.cluster({"s1": ["a"]}, ["a", "b", "c"])
+        client = self.client(nodes)
+        queue = client.queue("mail")
+        queue.counts()
+        nodes.kill("a")
+        nodes.start("a")
+        queue.counts()
+        with self.working(queue, print):
+            eventually(lambda: nodes.metric("a", "distrikv_http_waiting_requests") == 1, "a take waits at the primary")
 
 
 class Clusters(QueueTest):

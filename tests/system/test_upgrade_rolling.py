@@ -1,17 +1,14 @@
 """The upgrade from the last release rolls, and rolls back, while its clients and its CLI work."""
 
 import json
-import pathlib
 import shutil
 import subprocess
-from collections.abc import Iterator
-from typing import Any
 
 from chart_machines import key_of_each
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import PATIENCE_S, PROGRAMS, eventually
 from redundancy import newest_topology
-from released_data import RELOCATABLE, ReleasedDataTest, expected_records, records_of, stored_format
-from system_test import RELEASES
+from released_data import RELOCATABLE, expected_records, records_of, stored_format
+from rolling_test import RollingTest
 
 THREE_COPIES = {"s1": "abc", "s2": "bca", "s3": "cab"}
 TYPESCRIPT_USER = """
@@ -31,36 +28,7 @@ assert.notEqual((await changed).version, entry.version);
 """
 
 
-class LastRelease(ReleasedDataTest):
-    """cluster.cli() runs the released program, except where a test changes cluster.programs."""
-
-    def setUp(self) -> None:
-        self.released: pathlib.Path = self.release(RELEASES[-1])
-
-    def start_released(self, cluster: Cluster) -> Cluster:
-        cluster.programs = self.released
-        cluster.start(*cluster.first_nodes)
-        cluster.wait_healthy()
-        return cluster
-
-    def roll_forth_and_back(self, cluster: Cluster) -> Iterator[str]:
-        """Yields a name for each step, once the cluster is healthy again."""
-        for way, programs in ("forth", PROGRAMS), ("back", self.released):
-            for node in cluster.first_nodes:
-                self.assertEqual(cluster.stop(node), 0)
-                cluster.programs = programs
-                cluster.start(node)
-                for cluster.programs in PROGRAMS, self.released:
-                    cluster.wait_healthy()
-                yield f"{way}-{node}"
-
-    def run_cli(self, cluster: Cluster, *arguments: str) -> str:
-        return str(self.succeeds(cluster.cli("--timeout=60", *arguments)))
-
-    def released_client(self, cluster: Cluster) -> Any:
-        package = self.released_package(RELEASES[-1])
-        return self.enterContext(package.Client(list(map(cluster.rpc, cluster.first_nodes)), timeout=PATIENCE_S))
-
+class LastRelease(RollingTest):
     def test_leases_locks_and_watches_last(self) -> None:
         cluster = self.start_released(self.cluster(THREE_COPIES, start=False))
         client, keys = self.released_client(cluster), key_of_each(newest_topology(cluster)["shards"], "leased")

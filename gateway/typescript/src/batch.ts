@@ -1,10 +1,11 @@
 // Runs operations. They go to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
 import { keyPath, toBinary, toBytes } from "./bytes.js";
-import { Call, type Effect, inDoubt, isOutcome, randomKey, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
+import { Call, type Effect, inDoubt, isOutcome, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
 import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
 import type { HttpRequest, Nodes, Reply } from "./nodes.js";
 import { type Fields, isWrite, type Operation, operationJson, type ResultJson } from "./operations.js";
 import { survivesPath } from "./path_check.js";
+import { randomKey } from "./random.js";
 import { fromEtag } from "./versions.js";
 
 export type BatchOptions = ReadOptions & WriteOptions;
@@ -14,10 +15,12 @@ export type Outcomes<T extends readonly Operation[]> = { -readonly [I in keyof T
 
 /** A larger value is sent as the body of a PUT. In JSON, the largest ones would exceed the limit of a request. */
 const LARGE_VALUE = 1 << 20;
+/** Of the concurrent gets or writes that share a batch. Larger batches save little CPU time, and take longer to answer. */
+export const MOST_CALLS = 100;
 
 function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): [Effect, string?] {
   if (!operations.some(isWrite)) return ["harmless"];
-  const given = options.idempotencyKey ?? undefined; // Headers.get() returns null
+  const given = options.idempotencyKey ?? undefined;
   if (/[^ -~]/.test(given ?? "")) throw new TypeError("idempotencyKey must be printable ASCII");
   if (given !== undefined) return ["idempotent", given];
   const isPossible = !atomic || operations.every(({ fields }) => fields.op !== "get");
@@ -89,20 +92,21 @@ class Progress {
   /** `callError` ended the last attempt. */
   finish(isCallInDoubt: boolean, callError: DistriKVError | undefined): Outcome<unknown> {
     if (this.#outcome) return this.#outcome;
-    const error = this.#failure ?? (callError as DistriKVError);
+    const error = (this.#failure ?? callError) as DistriKVError;
     return { ok: false, error: isWrite(this.operation) && (this.#isInDoubt || isCallInDoubt) ? inDoubt(error) : withoutEffect(error) };
   }
 }
 
 /** A retry repeats the whole batch, because the idempotency key identifies each operation by its position. */
-export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
+export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
+  onTurn?: HttpRequest["onTurn"]): Promise<Outcome<unknown>[]> {
   if (operations.length === 0) return [];
   const [effect, key] = idempotency(nodes, operations, false, options);
   const all = operations.map((operation) => new Progress(operation));
   const call = new Call(nodes, effect, options);
   let callError: DistriKVError | undefined;
   try {
-    await call.run(batchRequest(nodes, operations, false, options, key), (reply) => {
+    await call.run(Object.assign(batchRequest(nodes, operations, false, options, key), { onTurn }), (reply) => {
       const results = resultsOf(reply, operations);
       const errors = all.map((progress, index) => progress.take(results[index] as ResultJson));
       const isRepeatable = effect !== "unsafe" || errors.every((error) => error && !(error instanceof UnknownOutcome));

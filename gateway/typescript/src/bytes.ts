@@ -47,6 +47,7 @@ export function toText(what: "key" | "value", data: Bytes): string {
 
 /** One character for each byte. Such strings compare as the keys do, and can index a Map. */
 export function toBinary(data: Bytes): string {
+  if (typeof data === "string" && !/[^ -~]/.test(data)) return data;
   const bytes = toBytes(data);
   let binary = "";
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES) binary += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
@@ -109,11 +110,11 @@ export function keyPath(key: Bytes): string | undefined {
 /** An array repeats its parameter. Undefined and false leave it out. */
 export type Query = Record<string, Bytes | readonly Bytes[] | number | boolean | undefined>;
 
-export function queryString(query: Query): string {
+export function queryString(query: Query, separator = "?"): string {
   const pairs = Object.entries(query).flatMap(([name, given]) => {
     if (given === undefined || given === false) return [];
     const values = typeof given === "number" || given === true ? [String(given)] : [given].flat();
     return values.map((value) => `${name}=${percentEncoded(checkedBytes(name, value))}`);
   });
-  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+  return pairs.length > 0 ? separator + pairs.join("&") : "";
 }

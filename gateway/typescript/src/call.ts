@@ -1,7 +1,8 @@
 // One call: its attempts, its timeout, and whether its write may have happened.
 import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
-import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, Unavailable, UnknownOutcome } from "./errors.js";
+import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unavailable,
+  UnknownOutcome } from "./errors.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
 import { Backoff, durationText, Stopwatch } from "./time.js";
 import type { Route } from "./transport.js";
@@ -9,7 +10,10 @@ import type { Turn } from "./turns.js";
 import type { Session } from "./versions.js";
 
 export interface Abortable {
-  /** The call rejects with the signal's reason. An aborted write has an unknown outcome. */
+  /**
+   * The call rejects with the signal's reason. An aborted write has an unknown outcome.
+   * If the reason would deny that, as that of a lost lock or job does, a write that was sent rejects with UnknownOutcome instead.
+   */
   signal?: AbortSignal | undefined;
 }
 
@@ -19,6 +23,8 @@ export interface CallOptions extends Abortable {
   session?: Session | undefined;
   /** @internal See HttpRequest. */
   isUrgent?: boolean | undefined;
+  /** @internal Gets the error of each attempt that fails. */
+  onFailure?: ((error: DistriKVError) => void) | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
@@ -27,24 +33,12 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Makes the write idempotent across calls and processes. By default each call has a random key. */
-  idempotencyKey?: string | undefined;
+  /** Makes the write idempotent across calls and processes. Without one, or with null from Headers.get(), each call has a random key. */
+  idempotencyKey?: string | null | undefined;
 }
 
 /** "harmless" requests can be repeated, and their failure needs no care. "unsafe" ones must not arrive twice. */
 export type Effect = "harmless" | "idempotent" | "unsafe";
-
-/**
- * 128 bits. crypto.randomUUID() is missing in pages without HTTPS, and `crypto` in Node 18.
- * The prefix tells the node that a retry keeps the order of its operations, which saves a commit.
- */
-export function randomKey(): string {
-  const words = new Uint32Array(4);
-  // An application may have seeded Math.random(), with the same seed in each of its processes. The clocks tell those apart.
-  const random = typeof crypto === "undefined" ? [...words.map(() => Math.random() * 2 ** 32), performance.timeOrigin, performance.now()]
-    : crypto.getRandomValues(words);
-  return `fixed-order:${random.join('-')}`;
-}
 
 /** An idempotent write that fails in one of these ways has not happened in an earlier attempt either. */
 export function isOutcome(error: DistriKVError): boolean {
@@ -55,6 +49,11 @@ export function isOutcome(error: DistriKVError): boolean {
 export function inDoubt(error: DistriKVError): DistriKVError {
   if (isOutcome(error) || error instanceof UnknownOutcome || error instanceof InternalError) return error;
   return new UnknownOutcome(`an earlier attempt may have succeeded; the last one failed: ${error.message}`, { cause: error });
+}
+
+/** Whether a caller would conclude from this reason for an abort that nothing was written. */
+function deniesWrite(reason: unknown): reason is DistriKVError {
+  return reason instanceof DistriKVError && !(reason instanceof TimeLimitExceeded || reason instanceof UnknownOutcome);
 }
 
 /** The error to report for a request that wrote nothing. */
@@ -86,6 +85,7 @@ export class Call {
   isRefused = false;
   readonly #open = new Attempts();
   #turn: Turn | undefined;
+  #mayHaveWritten = false;
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
     private readonly wait?: Wait) {}
@@ -115,6 +115,9 @@ export class Call {
       const result = await this.#attempts(request, read, retryMs, timeoutMs);
       if (this.#turn) nodes.turns.noteAnswer(this.#turn, this.isRefused);
       return result;
+    } catch (error) {
+      if (!this.#mayHaveWritten || error !== options.signal?.reason || !deniesWrite(error)) throw error;
+      throw new UnknownOutcome(`the write was aborted, and may have succeeded: ${error.message}`, { cause: error });
     } finally {
       nodes.background.countCall(-1);
       void this.#end();
@@ -157,6 +160,7 @@ export class Call {
         const makesWay = turn && node && (isTransient(error) || signal?.aborted) && turns.noteFailure(turn, attempt, this.nodes.isDown(node));
         signal?.throwIfAborted();
         if (!(error instanceof DistriKVError)) throw error;
+        this.options.onFailure?.(withoutEffect(error));
         this.isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
         if (!isTransient(error) || retryMs === 0 || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);
         if (attempt.elapsedMs >= 0.9 * patienceMs) patienceMs = Math.min(2 * patienceMs, timeoutMs);
@@ -169,6 +173,7 @@ export class Call {
 
   #send(request: HttpRequest, patienceMs: number, elapsedMs: number): Promise<Reply> {
     const { session, signal, isUrgent } = this.options;
+    this.#mayHaveWritten = this.effect !== "harmless";
     if (isUrgent) request = { ...request, isUrgent };
     const waitMs = Math.max(0, (this.wait?.ms ?? 0) - elapsedMs);
     if (this.wait) request = { ...request, query: { ...request.query, ...waitQuery(this.wait, elapsedMs) } };

@@ -1,21 +1,25 @@
 // The client's methods. It holds no connection of its own, so there is nothing to close.
 import { type BatchOptions, executeOne, type Outcome, type Outcomes, type Results } from "./batch.js";
-import type { Bytes } from "./bytes.js";
+import { type Bytes, toText } from "./bytes.js";
 import type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.js";
 import type { Entry, Group, Listing } from "./entry.js";
 import { TooLarge } from "./errors.js";
+import { Adds } from "./jobs/adds.js";
 import { executeAtomicallyWithJobs, executeWithJobs } from "./jobs/batch.js";
+import { listQueues, type QueueList } from "./jobs/lists.js";
 import { JobQueue } from "./jobs/queue.js";
 import { Lease } from "./lease.js";
 import { Lock, type LockOptions } from "./lock.js";
 import { type ClientOptions, Nodes } from "./nodes.js";
 import {
   type Conditional, type IncrementOptions, type IncrementResult, op, type Operation, type PutOptions, type PutResult, type TouchOptions,
+  valueGet,
 } from "./operations.js";
-import { checkedOptions, operationOptions } from "./options.js";
+import { checkedOptions, NO_OPTIONS, operationOptions } from "./options.js";
 import { reserveRequest, withReservedRequest } from "./request_limit.js";
 import { deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
-import { onAbort } from "./time.js";
+import type { Sha256 } from "./sha256.js";
+import { afterThisTask, afterThisTurn, onAbort } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
 import type { Transport } from "./transport.js";
 import type { Version } from "./versions.js";
@@ -25,34 +29,49 @@ import { watch, type WatchEvent, type WatchOptions } from "./watch.js";
 const KEYS_PER_REQUEST = 1000;
 
 interface Reader {
-  get(operation: Operation<Entry | undefined>, options: ReadOptions): Promise<Entry | undefined>;
+  get<T>(operation: Operation<T>, options: ReadOptions): Promise<T>;
 }
 
-/** What `distrikv/node` replaces. */
+interface Writer {
+  write<T>(operation: Operation<T>, options: WriteOptions): Promise<T>;
+}
+
+/** What the client for Node replaces. */
 interface Runtime {
   transport?: Transport | undefined;
   reader?: (nodes: Nodes) => Reader;
+  writer?: (nodes: Nodes) => Writer;
+  sha256?: Sha256;
 }
 
 /** Any number of concurrent calls can share a client. They have no defined order. */
 export class Client {
   readonly #nodes: Nodes;
   readonly #reader: Reader;
+  readonly #writer: Writer;
+  readonly #adds: Adds;
+  readonly #hasOwnConnections: boolean;
 
   constructor(options: ClientOptions);
   /** @internal */
   constructor(options: ClientOptions, runtime: Runtime); // eslint-disable-line @typescript-eslint/unified-signatures
   constructor(options: ClientOptions, runtime: Runtime = {}) {
-    this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport);
+    this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport, runtime.sha256);
     this.#reader = runtime.reader?.(this.#nodes) ?? { get: (operation, given) => executeOne(this.#nodes, operation, given) };
+    this.#writer = runtime.writer?.(this.#nodes) ?? { write: (operation, given) => executeOne(this.#nodes, operation, given) };
+    // Outside of Node, a server's requests may be unable to share a fetch.
+    const defer = runtime.transport ? afterThisTurn : afterThisTask;
+    this.#adds = new Adds(this.#nodes, this.#nodes.hasOneRoute && !options.fetch ? defer : undefined);
+    this.#hasOwnConnections = runtime.transport !== undefined;
   }
 
   /** The value as text, or undefined for a missing key. Throws TypeError if it is not UTF-8. */
-  async get(key: Bytes, options: ReadOptions = {}): Promise<string | undefined> {
-    return (await this.getEntry(key, options))?.value;
+  async get(key: Bytes, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
+    const value = await this.#reader.get(valueGet(key), checkedOptions("read", options));
+    return value && toText("value", value);
   }
 
-  async getEntry(key: Bytes, options: ReadOptions = {}): Promise<Entry | undefined> {
+  async getEntry(key: Bytes, options: ReadOptions = NO_OPTIONS): Promise<Entry | undefined> {
     return this.#reader.get(op.get(key), checkedOptions("read", options));
   }
 
@@ -75,23 +94,23 @@ export class Client {
     return entries;
   }
 
-  async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = {}): Promise<PutResult> {
-    return executeOne(this.#nodes, op.put(key, value, operationOptions("put", options)), options);
+  async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = NO_OPTIONS): Promise<PutResult> {
+    return await this.#writer.write(op.put(key, value, operationOptions("put", options)), options);
   }
 
   /** Returns false for a missing key. */
-  async delete(key: Bytes, options: Conditional & WriteOptions = {}): Promise<boolean> {
-    return executeOne(this.#nodes, op.delete(key, operationOptions("delete", options)), options);
+  async delete(key: Bytes, options: Conditional & WriteOptions = NO_OPTIONS): Promise<boolean> {
+    return await this.#writer.write(op.delete(key, operationOptions("delete", options)), options);
   }
 
   /** A missing key counts as 0. The sum is stored as decimal text. */
-  async increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions & WriteOptions = {}): Promise<IncrementResult> {
-    return executeOne(this.#nodes, op.increment(key, by, operationOptions("increment", options)), options);
+  async increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions & WriteOptions = NO_OPTIONS): Promise<IncrementResult> {
+    return await this.#writer.write(op.increment(key, by, operationOptions("increment", options)), options);
   }
 
   /** Sets the key's TTL or lease. Returns its new version, or undefined for a missing key. */
   async touch(key: Bytes, options: TouchOptions & WriteOptions): Promise<Version | undefined> {
-    return executeOne(this.#nodes, op.touch(key, operationOptions("touch", options)), options);
+    return await this.#writer.write(op.touch(key, operationOptions("touch", options)), options);
   }
 
   /** The operations succeed or fail independently. Each failure is returned, not thrown. */
@@ -147,7 +166,12 @@ export class Client {
 
   /** A queue needs no creation, so this sends no request. Throws TypeError for an invalid name. */
   queue(name: string): JobQueue {
-    return new JobQueue(this.#nodes, name);
+    return new JobQueue(this.#nodes, name, this.#adds);
+  }
+
+  /** The queues in a folder such as "shop/" and in its subfolders, with their counts. Default: all that the user may see. */
+  async queues(folder = "", options: CallOptions = {}): Promise<QueueList> {
+    return listQueues(this.#nodes, folder, checkedOptions("call", options));
   }
 
   /** A lease of 2 s to 24 h. The signal applies only to this call. */
@@ -159,7 +183,7 @@ export class Client {
   async lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
     const free = reserveRequest();
     try {
-      const lock = await Lock.acquire(this.#nodes, key, checkedOptions("lock", options));
+      const lock = await Lock.acquire(this.#nodes, key, checkedOptions("lock", options), this.#hasOwnConnections);
       onAbort(lock.signal, free); // a holder follows its key
       return lock;
     } catch (error) {

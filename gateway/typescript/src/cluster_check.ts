@@ -28,11 +28,23 @@ interface Check {
   waiters: number;
 }
 
-type Answer = Partial<Lineage> & { error?: Partial<ErrorJson> };
+export interface Layout {
+  nodes?: { name: string; http?: string }[];
+  shards?: { primary?: string; slots?: [number, number][] }[];
+}
+
+export interface RecentLayout {
+  readonly layout: Layout;
+  readonly since: Stopwatch;
+}
+
+type Answer = Partial<Lineage> & Layout & { error?: Partial<ErrorJson> };
 
 export class ClusterCheck {
   /** Whether a node has answered a check. */
   hasAnswer = false;
+  /** Of the latest check that has passed. */
+  latest: RecentLayout | undefined;
   readonly #cluster = new KnownCluster();
   /** The last one for each node and token, unless it has failed. A refusal of one caller's token says nothing to the others. */
   readonly #checks = new Map<string, Check>();
@@ -64,6 +76,14 @@ export class ClusterCheck {
         transfer?.abort(reason);
       },
     };
+  }
+
+  /** The URL of the primary that has the slot. It may be stale. */
+  primaryOf(slot: number): string | undefined {
+    const { nodes, shards } = this.latest?.layout ?? {};
+    const primary = shards?.find(({ slots }) => slots?.some(([first, last]) => first <= slot && slot <= last))?.primary;
+    const address = nodes?.find(({ name }) => name === primary)?.http;
+    return address && `http://${address}`;
   }
 
   /** Call it when a node has failed, because its address may now be free. */
@@ -104,6 +124,7 @@ export class ClusterCheck {
       this.hasAnswer ||= isLineage || code !== undefined;
       const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;
       if (refusal !== undefined) throw new Unavailable(`${node} ${refusal}`);
+      if (isLineage) this.latest = { layout: reported, since: new Stopwatch() };
       if (code !== undefined && isTransient(errorOf(response.status, { code, message }))) {
         throw new Unavailable(`cannot identify the cluster of ${node}: ${message}`);
       }

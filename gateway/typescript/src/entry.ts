@@ -71,7 +71,7 @@ export function keyOf(json: EntryJson): Bytes {
   return fromJsonField(json.key, json.key_b64) ?? "";
 }
 
-function valueOf(json: EntryJson): Bytes {
+export function valueOf(json: EntryJson): Bytes {
   return fromJsonField(json.value, json.value_b64) ?? "";
 }
 

@@ -41,6 +41,15 @@ export class Forbidden extends DistriKVError { override readonly code = "forbidd
 export class LeaseEnded extends DistriKVError { override readonly code = "lease_ended"; }
 /** The body of withLock() has run to its end, but lost the lock meanwhile. Another holder may have worked beside it. */
 export class LockLost extends DistriKVError { override readonly code = "lock_lost"; }
+/** A job's handler has run for longer than `timeLimitMs`. */
+export class TimeLimitExceeded extends DistriKVError { override readonly code = "time_limit_exceeded"; }
+/** A handler has ignored its time limit, and still runs. Only the end of the process can stop it. */
+export class HandlerStuck extends DistriKVError { override readonly code = "handler_stuck"; }
+
+/** A handler throws it if no further try can succeed. The worker then sets the job aside at once. */
+export class PermanentError extends Error {
+  override readonly name: string = this.constructor.name;
+}
 
 /** A condition does not hold, or a sum is out of bounds. Nothing was written. */
 export class ConditionFailed extends DistriKVError {

@@ -1,6 +1,10 @@
 // The parts of other modules that the package uses, so that tsc alone can compile it. This file is not shipped: users have the real types.
 // `noResolve` in tsconfig.json keeps those out of this build, where they would clash.
 
+declare module "node:crypto" {
+  export function createHash(algorithm: "sha256"): { update(data: Uint8Array): unknown; digest(encoding: "hex"): string };
+}
+
 declare module "node:http" {
   export interface Agent {
     destroy(): void;
@@ -21,6 +25,7 @@ declare module "node:http" {
     readonly socket: { readonly readyState: string; resetAndDestroy(): void } | null;
     on(event: "response", listener: (message: IncomingMessage) => void): this;
     on(event: "error", listener: (error: Error) => void): this;
+    setHeader(name: string, value: string): this;
     end(body?: string | Uint8Array): this;
     destroy(): this;
   }
@@ -32,11 +37,6 @@ declare module "node:http" {
 
 declare module "node:https" {
   export { Agent, request } from "node:http";
-}
-
-declare module "node:timers" {
-  export function setImmediate(callback: () => void): { constructor?: { name: string } } | undefined;
-  export function clearImmediate(immediate: unknown): void;
 }
 
 declare module "express-session" {

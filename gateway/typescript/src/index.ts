@@ -1,16 +1,17 @@
-// The package's public names.
+// The package's public names. This is the entry point `distrikv/fetch`, and outside of Node also `distrikv`.
 export type { BatchOptions, Outcome, Outcomes, Results } from "./batch.js";
 export type { Bytes } from "./bytes.js";
 export type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.js";
 export { Client } from "./client.js";
 export { Entry, Group, type Listing } from "./entry.js";
 export {
-  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, InternalError, IoError, JobLost, LeaseEnded,
-  LockLost, LockTimeout, NotACounter, Overloaded, Reused, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
+  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, HandlerStuck, InternalError, IoError, JobLost, LeaseEnded,
+  LockLost, LockTimeout, NotACounter, Overloaded, PermanentError, Reused, TimeLimitExceeded, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
 } from "./errors.js";
 export type { Job, StoredJob } from "./jobs/job.js";
 export type { TakeOptions, WorkOptions } from "./jobs/job_options.js";
-export type { JobQueue, QueueStatus } from "./jobs/queue.js";
+export type { DeadJob, JobState, ListedJob, QueueList, QueueStatus } from "./jobs/lists.js";
+export type { JobQueue } from "./jobs/queue.js";
 export { KeyvStore } from "./keyv.js";
 export type { Lease } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";

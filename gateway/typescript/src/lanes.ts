@@ -7,8 +7,8 @@ import { slotOf } from "./slots.js";
 import { Stopwatch } from "./time.js";
 import type { Route } from "./transport.js";
 
-const TOPOLOGY_VALID_MS = 10_000;
-const TOPOLOGY_RETRY_MS = 1000;
+export const TOPOLOGY_VALID_MS = 10_000;
+export const TOPOLOGY_RETRY_MS = 1000;
 /** The limit of a lane without calls ends after this time. */
 const UNUSED_MS = 15_000;
 

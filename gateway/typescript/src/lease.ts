@@ -73,7 +73,7 @@ export class Lease {
 
   /** @internal Stops the renewals. */
   stop(): void {
-    this.#end.abort(new LeaseEnded("the lease was revoked"));
+    if (!this.signal.aborted) this.#end.abort(new LeaseEnded("the lease was revoked"));
   }
 
   get #path(): string {
@@ -94,8 +94,9 @@ export class Lease {
     // An attempt gets a quarter of this, so a silent node leaves time to renew at another.
     const timeoutMs = Math.min(this.#nodes.timeoutMs, (TRUST_FOR - RENEW_AFTER) * this.ttlMs);
     const refusals = new Refusals();
-    while (!signal.aborted) {
+    for (;;) {
       await sleep(Math.max(RETRY_MS, RENEW_AFTER * this.ttlMs - this.#renewed.elapsedMs), signal);
+      if (signal.aborted) return;
       let failure: unknown;
       try {
         const call = new Call(this.#nodes, "harmless", { signal, timeoutMs, isUrgent: true });

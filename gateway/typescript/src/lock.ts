@@ -1,7 +1,7 @@
 // A lock: a key that is attached to a lease of its own. Its first version is the fencing token.
 import { batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
 import type { Bytes } from "./bytes.js";
-import { Call, type CallOptions, randomKey } from "./call.js";
+import { Call, type CallOptions } from "./call.js";
 import type { Entry } from "./entry.js";
 import {
   ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockLost, LockTimeout, Unavailable, UnknownOutcome,
@@ -11,6 +11,7 @@ import type { Nodes } from "./nodes.js";
 import { type Fields, ifMissing, ifVersion, op, type Operation, type PutResult, type ResultJson } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { KEY_POLL_MS, survivesPath } from "./path_check.js";
+import { randomKey } from "./random.js";
 import { Refusals } from "./refusals.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted, withAnySignal } from "./time.js";
 import { compareVersions, fromEtag, type Version } from "./versions.js";
@@ -34,6 +35,8 @@ const READ_INTERVAL_MS = 2000;
 const REVOCATION_GRACE_MS = 100;
 
 const keyChanged = (): ConditionFailed => new ConditionFailed("the lock's key has changed");
+/** No caller sees it. Without a reason, each abort would create an exception with a stack trace. */
+const PUT_ENDED = new Error("the put has ended");
 
 /** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
 async function committedPut(call: Call, nodes: Nodes, path: string | undefined, put: Operation<PutResult>): Promise<Version> {
@@ -75,7 +78,7 @@ async function observePut(nodes: Nodes, { key = "", lease }: Fields, waitMs: num
  * The requests are longer than those of a wait, because a waiter loses that position if its event loop is blocked between two.
  */
 async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation<PutResult>, options: WaitOptions): Promise<Version> {
-  const timeout = new LockTimeout("the lock is still held at the timeout");
+  let version: Version | undefined;
   let started: Stopwatch | undefined;
   for (const ms of slices(nodes, options, PUT_WAIT_MS)) {
     const waitedMs = Math.min(Math.floor(started?.elapsedMs ?? 0), LONGEST_WAITED_MS);
@@ -84,21 +87,26 @@ async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation
       return await withAnySignal([options.signal], (signal, stop) => {
         // Harmless, because the caller revokes the lease after any failure.
         const call = new Call(nodes, "harmless", { signal, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
-        return Promise.race([committedPut(call, nodes, path, put), ...(path ? [observePut(nodes, put.fields, ms, signal)] : [])]).finally(stop);
+        return Promise.race([committedPut(call, nodes, path, put), ...(path ? [observePut(nodes, put.fields, ms, signal)] : [])])
+          .finally(() => { stop(PUT_ENDED); });
       });
     } catch (error) {
       if (!(error instanceof ConditionFailed)) throw error;
-      timeout.version = error.version;
+      version = error.version;
     }
     if (!path) await sleep(Math.min(ms, KEY_POLL_MS), options.signal);
   }
-  throw timeout;
+  throw Object.assign(new LockTimeout("the lock is still held at the timeout"), { version });
 }
 
 export class Lock {
   readonly #nodes: Nodes;
   readonly #lease: Lease;
   readonly #loss = new AbortController();
+  /** Aborts the wait for a change of the key. */
+  readonly #following = new AbortController();
+  /** The release answers that wait, whereas an abort would cost its connection. */
+  #keepsWaitOpen = false;
   #version: Version;
   /** Those that are running, or have an unknown outcome. A read can see them before their answer. */
   #openUpdates = 0;
@@ -107,7 +115,8 @@ export class Lock {
   #isLossReported = false;
 
   /** `token` grows with each holder, and update() leaves it alone. Send it with writes to other systems, which must refuse an older one. */
-  private constructor(nodes: Nodes, readonly key: Bytes, readonly token: Version, lease: Lease) {
+  private constructor(nodes: Nodes, readonly key: Bytes, readonly token: Version, lease: Lease,
+    private readonly hasOwnConnections: boolean) {
     this.#nodes = nodes;
     this.#lease = lease;
     this.#version = token;
@@ -116,14 +125,17 @@ export class Lock {
     void this.#followKey();
   }
 
-  /** @internal After an outage, or if its lease ends as after a pause, a waiter queues again with a new lease. */
-  static async acquire(nodes: Nodes, key: Bytes, options: LockOptions): Promise<Lock> {
+  /**
+   * @internal After an outage, or if its lease ends as after a pause, a waiter queues again with a new lease.
+   * Without `hasOwnConnections` their number may be limited, so that an open wait could block the release.
+   */
+  static async acquire(nodes: Nodes, key: Bytes, options: LockOptions, hasOwnConnections: boolean): Promise<Lock> {
     const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
     const started = new Stopwatch();
     const leftMs = (): number => Math.max(0, timeoutMs - started.elapsedMs);
     for (;;) {
       try {
-        return await Lock.#try(nodes, key, options, leftMs);
+        return await Lock.#try(nodes, key, options, leftMs, hasOwnConnections);
       } catch (error) {
         options.signal?.throwIfAborted();
         if (!(error instanceof Unavailable || error instanceof LeaseEnded)) throw error;
@@ -134,7 +146,7 @@ export class Lock {
     }
   }
 
-  static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number): Promise<Lock> {
+  static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number, hasOwnConnections: boolean): Promise<Lock> {
     const put = op.put(key, options.value ?? "", { condition: ifMissing() });
     const { fields } = put;
     const path = await pathOf(nodes, key, { signal: options.signal });
@@ -149,7 +161,7 @@ export class Lock {
           if (waited.elapsedMs > nodes.timeoutMs) throw new Unavailable("the lock's lease could not be renewed in time");
           await sleep(POLL_MS, signal);
         }
-        return new Lock(nodes, fields.key ?? key, token, lease);
+        return new Lock(nodes, fields.key ?? key, token, lease, hasOwnConnections);
       });
     } catch (error) {
       // The put may have succeeded, or still do so (rule K2). If this fails too, the lease expires.
@@ -220,7 +232,7 @@ export class Lock {
         await this.#put(value, options);
         return;
       } catch (error) {
-        options.signal?.throwIfAborted();
+        if (error === options.signal?.reason) throw error; // it may be the loss of another lock
         if (error instanceof LeaseEnded || error instanceof Forbidden) {
           this.#lose(error);
           this.#isLossReported = true;
@@ -255,6 +267,7 @@ export class Lock {
   }
 
   async #release(options: CallOptions): Promise<boolean> {
+    this.#keepsWaitOpen = this.hasOwnConnections;
     this.#lease.stop();
     try {
       const removal = op.delete(this.key, { condition: ifVersion(this.#version) });
@@ -264,11 +277,13 @@ export class Lock {
       throw error;
     } finally {
       await this.#lease.revoke(options).catch(() => undefined);
+      this.#following.abort(this.#loss.signal.reason);
     }
   }
 
   #lose(cause: DistriKVError = new LeaseEnded("the lock's lease was not renewed in time")): void {
     this.#loss.abort(cause);
+    if (!this.#keepsWaitOpen) this.#following.abort(cause);
   }
 
   #advance(version: Version): void {
@@ -284,12 +299,14 @@ export class Lock {
   }
 
   async #followKey(): Promise<void> {
-    const { signal } = this.#loss;
+    const { signal } = this.#following;
+    const isLost = (): boolean => this.#loss.signal.aborted;
     let refusals = new Refusals();
-    while (!signal.aborted) {
+    while (!isLost()) {
       const known = this.#version;
       try {
-        this.#onRead(await wait(this.#nodes, this.key, known, { signal, timeoutMs: LONGEST_WAIT_MS }), known);
+        const entry = await wait(this.#nodes, this.key, known, { signal, timeoutMs: LONGEST_WAIT_MS });
+        if (!isLost()) this.#onRead(entry, known);
         refusals = new Refusals();
       } catch (error) {
         if (refusals.isDefinite(error)) this.#lose(error);

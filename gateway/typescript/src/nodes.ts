@@ -2,11 +2,12 @@
 import type { Attempt, Attempts } from "./attempts.js";
 import { Background } from "./background.js";
 import { type Bytes, joined, jsonIn, type Query, queryString } from "./bytes.js";
-import { ClusterCheck, NotSent } from "./cluster_check.js";
+import { ClusterCheck, NotSent, type RecentLayout } from "./cluster_check.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import type { Needs } from "./lanes.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
+import { type Sha256, sha256 } from "./sha256.js";
 import { readBody, Silence } from "./silence.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted } from "./time.js";
 import { type Fetch, fetchTransport, type Incoming, type Route, SMALL_BODY_BYTES, type Transport, untilConnectEnds } from "./transport.js";
@@ -39,6 +40,7 @@ export interface ClientOptions {
 
 export interface HttpRequest {
   method: "GET" | "PUT" | "POST" | "DELETE";
+  /** It may end with the query's first parameters. */
   path: string;
   query?: Query;
   headers?: Record<string, string | undefined>;
@@ -53,8 +55,10 @@ export interface HttpRequest {
   isUrgent?: boolean | undefined;
   /** Each attempt would take a job, so none stays open beside the next. */
   isTake?: boolean;
+  /** Requests with the same slot go to the same node while that serves them: to the primary of its shard, if the client knows it. */
+  slot?: number;
   /** Called before the first attempt, with the start of the timeout. */
-  onTurn?: (started: Stopwatch) => void;
+  onTurn?: ((started: Stopwatch) => void) | undefined;
   /** Called when the response begins to arrive. */
   onHeaders?: () => void;
 }
@@ -180,7 +184,7 @@ export class Nodes {
   /** The last list of nodes, as given and as checked. */
   #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
-  constructor(options: ClientOptions, transport?: Transport) {
+  constructor(options: ClientOptions, transport?: Transport, readonly hash: Sha256 = sha256) {
     this.#options = { ...options };
     this.#transport = transport ?? fetchTransport(options.fetch);
     this.#usesGlobalFetch = !transport && !options.fetch;
@@ -190,7 +194,7 @@ export class Nodes {
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
     const mayYield = options.yieldStalledCalls ?? options.maxConnections === undefined;
-    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.#topology(route));
+    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.topology(route));
     const { nodes, token } = options;
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
@@ -199,6 +203,10 @@ export class Nodes {
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
   get hasAnswer(): boolean {
     return this.#hasAnswer || this.#clusterCheck.hasAnswer;
+  }
+
+  get checkedLayout(): RecentLayout | undefined {
+    return this.#clusterCheck.latest;
   }
 
   /**
@@ -226,11 +234,11 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
-    const node = this.#rotation.choose(urls, attempts);
+    const node = this.#rotation.choose(urls, attempts, request.slot === undefined ? undefined : this.#byPreference(urls, request.slot));
     if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
     attempts.node = undefined;
     this.#rotation.admit(node, request.isUrgent ?? false);
-    const target = request.query ? request.path + queryString(request.query) : request.path;
+    const target = request.query ? request.path + queryString(request.query, request.path.includes("?") ? "&" : "?") : request.path;
     const outgoing = { method, node, target, headers: headersOf(request, node, token), body };
     signal?.throwIfAborted();
     const sent = new Stopwatch();
@@ -249,13 +257,21 @@ export class Nodes {
     return this.#rotation.isDown(node);
   }
 
+  /** The order is the same in all processes that have these nodes. */
+  #byPreference(urls: readonly string[], slot: number): readonly string[] {
+    if (urls.length === 1) return urls;
+    const sorted = [...urls].sort();
+    const primary = sorted.indexOf(this.#clusterCheck.primaryOf(slot) ?? "");
+    return [...sorted.splice(primary >= 0 ? primary : slot % sorted.length), ...sorted];
+  }
+
   /** A page may be unable to, and a given fetch may be a mock. */
   get #mayReadTopology(): boolean {
     return this.#options.checkCluster !== false && !this.#options.fetch && !pageUrl();
   }
 
   /** Asks several nodes at once, because one of them may be the cause of the trouble. */
-  async #topology({ urls, token }: Route): Promise<unknown> {
+  async topology({ urls, token }: Route): Promise<unknown> {
     const end = new AbortController();
     const nodes = urls.filter((node) => this.#mayReadTopology && !this.isDown(node)).slice(0, TOPOLOGY_SOURCES);
     const first = Promise.any(nodes.map(async (node) => jsonIn((await this.#get(node, "/v1/topology", end.signal, token)).body)));

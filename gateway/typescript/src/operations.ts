@@ -1,6 +1,6 @@
 // Operations and conditions: how each is written in a batch, and how its result is read.
 import { type Bytes, checkedBytes, jsonField } from "./bytes.js";
-import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
+import { Entry, type EntryJson, type Listing, listingOf, valueOf } from "./entry.js";
 import type { ErrorJson } from "./errors.js";
 import { baseOf, checkedDelay, checkedJob, readReceipt } from "./jobs/layout.js";
 import { checkedOptions, type WriteName } from "./options.js";
@@ -41,7 +41,7 @@ export interface IncrementOptions extends Conditional {
 }
 
 export interface JobOptions {
-  /** The job is due after this time. At most 100 years. */
+  /** The job is due after this time. At most 50 years. */
   delayMs?: number | undefined;
   contentType?: string | undefined;
 }
@@ -91,6 +91,8 @@ export interface Operation<T = unknown> {
   readonly fields: Readonly<Fields>;
   /** Takes a success or a missing key. */
   readonly read: (json: ResultJson) => T;
+  /** @internal Its operationJson(), if that is known. */
+  readonly json?: string;
   /** @internal Of op.addJob(). Each call chooses the key, and jobs/batch.ts completes the operation. */
   readonly adds?: { base: string; delayMs: number };
   /** @internal Of op.finishJob(): the deletes that follow this one. */
@@ -102,6 +104,11 @@ function checkedInteger(name: string, given: unknown): bigint {
   throw new TypeError(`${name} must be a bigint or a safe integer, not ${String(given)}`);
 }
 
+function checkedType(given: unknown): string | undefined {
+  if (given === undefined || typeof given === "string") return given;
+  throw new TypeError(`contentType must be a string, not ${given === null ? "null" : typeof given}`);
+}
+
 const CONDITIONS = ["if_match", "if_none_match", "if_value"];
 
 function checkedCondition(given: unknown): Condition {
@@ -111,17 +118,34 @@ function checkedCondition(given: unknown): Condition {
 
 function write(name: WriteName, key: Bytes, options: PutOptions): Fields {
   const { condition, ttlMs, lease, contentType } = checkedOptions(name, options);
-  return {
+  const fields: Fields = {
     op: name,
     key: checkedBytes("key", key),
-    ...(condition === undefined ? {} : checkedCondition(condition)),
     ttl: ttlMs === undefined || ttlMs === "keep" ? ttlMs : ttlMs === Infinity ? "forever" : durationText(checkedMs("ttlMs", ttlMs, 1)),
     lease: typeof lease === "object" ? lease.id : lease,
-    content_type: contentType,
+    content_type: checkedType(contentType),
   };
+  return condition === undefined ? fields : Object.assign(fields, checkedCondition(condition));
+}
+
+/** As op.addJob(), for the queue whose keys begin with `base`. */
+export function jobAdd(base: string, job: Bytes, { delayMs = 0, contentType }: JobOptions): Operation<string> {
+  const fields: Fields = { op: "put", value: checkedJob(job), content_type: checkedType(contentType) };
+  return { fields, read: () => "", adds: { base, delayMs: checkedDelay(delayMs) } };
 }
 
 const isFound = (json: ResultJson): boolean => json.error === undefined;
+
+function readValue(json: ResultJson): Bytes | undefined {
+  if (!isFound(json)) return undefined;
+  fromEtag(json.etag); // throws if the result is no record
+  return valueOf(json);
+}
+
+/** As op.get(), for only the value. An Entry would cost more CPU time than the rest of a batched get. */
+export function valueGet(key: Bytes): Operation<Bytes | undefined> {
+  return { fields: { op: "get", key: checkedBytes("key", key) }, read: readValue };
+}
 
 /** The operations of a batch. Their results are those of the client's methods. */
 export const op = {
@@ -131,7 +155,8 @@ export const op = {
   },
 
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Operation<PutResult> {
-    const fields = { ...write("put", key, options), value: checkedBytes("value", value) };
+    const fields = write("put", key, options);
+    fields.value = checkedBytes("value", value);
     return { fields, read: (json) => ({ version: fromEtag(json.etag), created: json.status === 201 }) };
   },
 
@@ -140,8 +165,10 @@ export const op = {
   },
 
   increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions = {}): Operation<IncrementResult> {
-    const [min, max] = [options.min, options.max].map((bound) => (bound === undefined ? bound : checkedInteger("a bound", bound)));
-    const fields = { ...write("increment", key, options), by: checkedInteger("the amount", by), min, max };
+    const fields = write("increment", key, options);
+    fields.by = checkedInteger("the amount", by);
+    if (options.min !== undefined) fields.min = checkedInteger("a bound", options.min);
+    if (options.max !== undefined) fields.max = checkedInteger("a bound", options.max);
     return { fields, read: (json) => ({ value: BigInt(json.value ?? ""), version: fromEtag(json.etag) }) };
   },
 
@@ -168,9 +195,7 @@ export const op = {
 
   /** Adds a job of up to 1 MiB to a queue, given as such or by its name. The result is the job's id. */
   addJob(queue: { readonly name: string } | string, job: Bytes, options: JobOptions = {}): Operation<string> {
-    const { delayMs = 0, contentType } = checkedOptions("addJob", options);
-    const adds = { base: baseOf(typeof queue === "object" ? queue.name : queue), delayMs: checkedDelay(delayMs) };
-    return { fields: { op: "put", value: checkedJob(job), content_type: contentType }, read: () => "", adds };
+    return jobAdd(baseOf(typeof queue === "object" ? queue.name : queue), job, checkedOptions("addJob", options));
   },
 
   /** For an atomic batch. Finishes a job, given as such or by its receipt. Fails with JobLost if the receipt has ended. */
@@ -187,7 +212,9 @@ export function isWrite({ fields }: Operation): boolean {
 }
 
 /** JSON.stringify() cannot write a bigint as a number. */
-export function operationJson({ fields }: Operation): string {
+export function operationJson(operation: Operation): string {
+  const { fields, json } = operation;
+  if (json !== undefined) return json;
   let members = "";
   for (const name of Object.keys(fields) as (keyof Fields)[]) {
     const value = fields[name];

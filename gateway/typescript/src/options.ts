@@ -32,13 +32,17 @@ const OF_CALL = {
   addJob: ["delayMs", "contentType"],
   add: [...WRITE, "delayMs", "contentType"],
   take: [...WAIT, ...HOLD],
-  work: ["signal", "concurrency", ...HOLD, "retryDelayMs", "onError"],
+  work: ["signal", "concurrency", ...HOLD, "retryDelayMs", "timeLimitMs", "gracePeriodMs", "onError"],
   sessionStore: ["prefix", "ttlMs", "disableTouch"],
   none: [],
 };
 
+/** The default of a frequent call. It needs no check. */
+export const NO_OPTIONS = Object.freeze({});
+
 /** Returns `given`, or throws TypeError. An option that is undefined counts as absent. */
 export function checkedOptions<T extends object>(call: keyof typeof OF_CALL, given: T, more: string[] = []): T {
+  if (given === NO_OPTIONS) return given;
   const own: string[] = OF_CALL[call];
   const refusal = (fault: string): TypeError => {
     const known = [...own, ...more];
@@ -54,6 +58,7 @@ export function checkedOptions<T extends object>(call: keyof typeof OF_CALL, giv
 
 /** Checks the options of a client's write, and returns those that belong to its operation. */
 export function operationOptions<T extends object>(call: WriteName, given: T): T {
+  if (given === NO_OPTIONS) return given;
   checkedOptions(call, given, WRITE);
   return Object.fromEntries(OF_OPERATION[call].map((name) => [name, given[name as keyof T]])) as T; // also inherited ones
 }

@@ -40,16 +40,17 @@ export class Rotation {
   constructor(private readonly background: Background, private readonly answers: (node: string, signal: AbortSignal) => Promise<boolean>,
     private readonly onSilent: (node: string) => void) {}
 
-  /** The node for a request: an avoided one only if no other is left. REQUIRES: `all` is not empty. */
-  choose(all: readonly string[], { asked, hasAnswer: wasRefused }: Attempts): string {
-    if (this.#avoided.size === 0 && asked.size === 0) return all[this.#turn++ % all.length] as string;
+  /** The node for a request: an avoided one only if no other is left. Without `preferred`, nodes take turns. REQUIRES: `all` is not empty. */
+  choose(all: readonly string[], { asked, hasAnswer: wasRefused }: Attempts, preferred?: readonly string[]): string {
+    if (this.#avoided.size === 0 && asked.size === 0) return preferred?.[0] ?? all[this.#turn++ % all.length] as string;
     const ranks = all.map((node) => RANKS[this.#avoided.get(node)?.state ?? "sound"]);
     const best = Math.min(...ranks);
     const choice = all.filter((_, index) => ranks[index] === best);
     this.#startDueProbes(all, wasRefused || best > RANKS.suspect);
     // Concurrent calls advance the turn too, so by itself it could send every attempt of one call to the same silent node.
     const fresh = choice.filter((node) => !asked.has(node));
-    return (fresh.length > 0 ? fresh[this.#turn++ % fresh.length] : [...asked].find((node) => choice.includes(node))) as string;
+    if (fresh.length === 0) return [...asked].find((node) => choice.includes(node)) as string;
+    return preferred?.find((node) => fresh.includes(node)) ?? fresh[this.#turn++ % fresh.length] as string;
   }
 
   /** Throws Unavailable if the node keeps failing, and another call has just tried it. */

@@ -52,6 +52,8 @@ export class Silence {
 
 /** Reads the whole body. Each piece of it breaks the silence. */
 export async function readBody(response: Incoming, silence?: Silence): Promise<Uint8Array[]> {
+  const whole = response.takeRest?.();
+  if (whole) return whole;
   silence?.reset();
   const pieces: Uint8Array[] = [];
   for (let piece = await response.read(); piece; piece = await response.read()) {

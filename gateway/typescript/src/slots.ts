@@ -1,4 +1,4 @@
-// The slot of a key, as in topology/slot_vectors.json. JavaScript has no XXH3, and this one is slow: use it only during outages.
+// The slot of a key, as in topology/slot_vectors.json. JavaScript has no XXH3.
 import { type Bytes, toBytes } from "./bytes.js";
 
 const SLOT_COUNT = 16384n;
@@ -80,9 +80,14 @@ export function xxh3(bytes: Uint8Array): bigint {
   return avalanche(hash);
 }
 
+const encoder = new TextEncoder();
+/** A new array for each key would cost more than its hash. A UTF-16 unit takes at most three bytes. */
+const scratch = new Uint8Array(3 * MOST_HASHED_BYTES);
+
 /** REQUIRES: the key is not empty. */
 export function slotOf(key: Bytes): number {
-  const bytes = toBytes(key);
+  const fits = typeof key === "string" && key.length <= MOST_HASHED_BYTES;
+  const bytes = fits ? scratch.subarray(0, encoder.encodeInto(key, scratch).written) : toBytes(key);
   const start = bytes.indexOf(OPENING_BRACE) + 1;
   const end = start > 0 ? bytes.indexOf(CLOSING_BRACE, start) : -1;
   const hashed = end > start ? bytes.subarray(start, end) : bytes;

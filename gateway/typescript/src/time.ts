@@ -38,13 +38,33 @@ export function onAbort(signal: AbortSignal | undefined, react: () => void): () 
   return () => all.delete(react);
 }
 
-/** Runs `work` with a signal that any of `signals` aborts, and that `abort` does later too. AbortSignal.any() is missing before Node 20.3. */
+/** An AbortController that is created only if its signal is used, because it costs more CPU time than a short job. */
+export class LazyAbort {
+  #controller: AbortController | undefined;
+  #reason: Error | undefined;
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+
+  abort(reason: Error): void {
+    this.#reason ??= reason;
+    this.#controller?.abort(reason);
+  }
+}
+
+/**
+ * Runs `work` with a signal that any of `signals` aborts, and that `abort` does later too.
+ * AbortSignal.any() would leak: Node keeps a signal that has a listener for as long as its sources live.
+ */
 export async function withAnySignal<T>(signals: (AbortSignal | undefined)[],
-  work: (signal: AbortSignal, abort: () => void) => Promise<T>): Promise<T> {
+  work: (signal: AbortSignal, abort: (reason?: unknown) => void) => Promise<T>): Promise<T> {
   const any = new AbortController();
   const cancels = signals.map((signal) => onAbort(signal, () => { any.abort(signal?.reason); }));
   try {
-    return await work(any.signal, () => { any.abort(); });
+    return await work(any.signal, (reason) => { any.abort(reason); });
   } finally {
     for (const cancel of cancels) cancel();
   }
@@ -64,6 +84,26 @@ export async function unlessAborted<T>(work: T | Promise<T>, signal: AbortSignal
 
 /** A test may install fake timers later, and never advance them. It may also have installed them already, and remove them later. */
 const { setTimeout: firstSetTimeout, clearTimeout: firstClearTimeout } = globalThis;
+
+const { setImmediate, clearImmediate } = globalThis as {
+  setImmediate?: (callback: () => void) => { constructor?: { name: string } } | undefined;
+  clearImmediate?: (immediate: unknown) => void;
+};
+
+/**
+ * Calls back after the other events of this turn of the event loop, such as a server's other requests. Browsers have no such call,
+ * and a test's fake one would never call back, so there it is a microtask.
+ */
+export function afterThisTurn(callback: () => void): void {
+  const immediate = setImmediate?.(callback);
+  if (immediate?.constructor?.name === "Immediate") return;
+  clearImmediate?.(immediate);
+  afterThisTask(callback);
+}
+
+export function afterThisTask(callback: () => void): void {
+  void Promise.resolve().then(callback);
+}
 
 /** Returns early if the signal is aborted. */
 export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {

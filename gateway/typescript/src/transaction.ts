@@ -3,13 +3,14 @@
 // Each read is a batch that also checks all earlier reads, so the function never sees a torn state. The commit is one
 // idempotent batch of those checks and the buffered operations. The nodes keep nothing between these batches.
 import { type Bytes, checkedBytes, toBinary } from "./bytes.js";
-import { type CallOptions, randomKey } from "./call.js";
+import type { CallOptions } from "./call.js";
 import { Entry, type Listing } from "./entry.js";
 import { ConditionFailed, Conflict, DistriKVError, NotACounter, UnknownOutcome } from "./errors.js";
 import { executeAtomicallyWithJobs } from "./jobs/batch.js";
 import type { Nodes } from "./nodes.js";
 import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
 import { checkedOptions } from "./options.js";
+import { randomKey } from "./random.js";
 import { Backoff, checkedMs, Stopwatch, unlessAborted } from "./time.js";
 
 /** A record as a transaction sees it. It has no version, because its writes have none yet. */

@@ -74,9 +74,12 @@ export function isMissing(reply: Reply): boolean {
   return reply.response.status === 404 && reply.json().error?.code === "not_found";
 }
 
+/** A reply's header cannot tell this content type from none. */
+export const UNTYPED = "application/octet-stream";
+
 export function contentTypeOf(reply: Reply): string | undefined {
   const type = reply.header("Content-Type");
-  return type === undefined || type === "application/octet-stream" ? undefined : headerText(type);
+  return type === undefined || type === UNTYPED ? undefined : headerText(type);
 }
 
 function entryOf(key: Bytes, reply: Reply): Entry {

@@ -22,6 +22,9 @@ for (const [source, options] of Object.entries({
     await asEach(async (name) => assert.equal(await client.get(name), name));
     await asEach((name) => client.transact(async (txn) => txn.put(name, await txn.get(name))));
     for (const { keys, request } of node.calls) assert.deepEqual([...new Set(keys)], [tokenOf(request)]);
+    node.calls.length = 0;
+    await asEach((name) => client.queue("mail").add(name));
+    for (const { body, request } of node.calls) assert.deepEqual(body.operations.map(({ value }) => value), [tokenOf(request)]);
   });
 }
 

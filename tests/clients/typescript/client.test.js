@@ -538,6 +538,32 @@ test("L3: a lock's signal is aborted when its renewals fail", async () => {
   await lock.release();
 });
 
+test("a write that a lost lock or job aborts after it was sent has an unknown outcome", async () => {
+  for (const reason of [new kv.LeaseEnded("late"), new kv.JobLost("taken"), new kv.Forbidden("revoked")]) {
+    const loss = new AbortController();
+    const options = { signal: loss.signal };
+    const losing = connect({ fetch: (url, init) => (url.includes("/v1/batch") ? loseReply(url, init).finally(() => loss.abort(reason)) : fetch(url, init)) });
+    const key = `aborted/${reason.code}`;
+    await assert.rejects(losing.executeAtomically([op.increment(key)], options), { code: "unknown_outcome", cause: reason });
+    await assert.rejects(losing.executeAtomically([op.increment(key)], options), (error) => error === reason);
+    assert.equal(await client.get(key), "1");
+  }
+});
+
+test("an update that the lock's own signal aborts after it was sent has an unknown outcome", async (t) => {
+  const losing = connect({ fetch: async (url, init) => {
+    const reply = await fetch(url, init);
+    if (!init.headers.has("If-Match")) return reply;
+    await client.put("aborted/update", `after ${await client.get("aborted/update")}`);
+    await eventually(() => lock.signal.aborted);
+    return reply;
+  } });
+  const lock = await losing.lock("aborted/update", { ttlMs: 600_000 });
+  t.after(() => lock.release());
+  await assert.rejects(lock.update("written", { signal: lock.signal }), kv.UnknownOutcome);
+  assert.equal(await client.get("aborted/update"), "after written");
+});
+
 test("a lock is lost when a refusal lasts, and a leader keeps it through an update without an answer", async () => {
   let failure;
   const faulty = connect({ ack: "local", fetch: async (url, init) => {

@@ -1,4 +1,5 @@
 // The cluster that run.py has started, and what the tests share.
+import { ClientRequest } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export const entryPoint = process.env.ENTRY_POINT ?? "distrikv";
@@ -40,4 +41,14 @@ export function startWorker(t, queue, handler, options) {
   const stop = () => (controller.abort(), ended);
   t.after(stop);
   return { errors, stop };
+}
+
+/** Collects the batches that Node's client sends until the test ends. Each is the keys of its operations. */
+export function sentBatches(t) {
+  const [batches, { end }] = [[], ClientRequest.prototype];
+  t.mock.method(ClientRequest.prototype, "end", function (body) {
+    if (this.path === "/v1/batch") batches.push(JSON.parse(body).operations.map(({ key }) => key));
+    return end.call(this, body);
+  });
+  return batches;
 }

@@ -1,8 +1,9 @@
 // run.py copies the client's sources beside this file.
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import ts from "typescript-eslint";
 
-export default ts.config(js.configs.recommended, ts.configs.strictTypeChecked, {
+export default defineConfig(js.configs.recommended, ts.configs.strictTypeChecked, {
   languageOptions: { parserOptions: { projectService: true } },
   rules: { "eqeqeq": "error", "max-len": ["error", 150], "@typescript-eslint/explicit-module-boundary-types": "error" },
 });

@@ -2,7 +2,7 @@
 const express = require("express");
 const session = require("express-session");
 const { SessionStore } = require("distrikv/express-session");
-const { Client } = require("distrikv/node");
+const { Client } = require("distrikv");
 
 const store = new SessionStore(new Client({ nodes: process.argv.slice(2), timeoutMs: 60_000 }));
 const app = express();

@@ -1,7 +1,7 @@
 // Jest loads only CommonJS, and runs it in a context whose Uint8Array, Object and Error differ from those of fetch.
 const [{ url }] = JSON.parse(process.env.NODES);
 
-test.each(["distrikv", "distrikv/node"])("%s works in Jest", async (entryPoint) => {
+test.each(["distrikv/fetch", "distrikv"])("%s works in Jest", async (entryPoint) => {
   const { Client, ConditionFailed, ifMissing } = require(entryPoint);
   let attempts = 0;
   const nodes = () => [attempts++ === 0 ? url.replace(/\d+:8080/, "99:8080") : url];
@@ -14,7 +14,7 @@ test.each(["distrikv", "distrikv/node"])("%s works in Jest", async (entryPoint) 
   expect((await client.getEntry("jest/bytes")).keyBytes).toEqual(Uint8Array.from(Buffer.from("jest/bytes")));
 });
 
-test.each(["distrikv", "distrikv/node"])("%s reads and retries under fake timers", async (entryPoint) => {
+test.each(["distrikv/fetch", "distrikv"])("%s reads and retries under fake timers", async (entryPoint) => {
   const { Client } = require(entryPoint);
   const first = [url.replace(/\d+:8080/, "99:8080")];
   const client = new Client({ nodes: () => [first.pop() ?? url] });

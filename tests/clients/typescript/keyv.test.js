@@ -1,7 +1,8 @@
 import { setImmediate } from "node:timers/promises";
 import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";
 import { KeyvStore } from "distrikv";
-import Keyv from "keyv";
+import Keyv6 from "keyv";
+import Keyv from "keyv-5";
 import timekeeper from "timekeeper";
 import * as test from "vitest";
 import { connect } from "./cluster.js";
@@ -68,4 +69,63 @@ test.it("without a namespace, clear() deletes only Keyv's keys", async ({ expect
   await Promise.all([keyv.set("mine", 1), client.put("theirs", "2")]);
   await keyv.clear();
   expect([await keyv.get("mine"), await client.get("theirs")]).toEqual([undefined, "2"]);
+});
+
+test.it("has() reports a failure as an event", async ({ expect }) => {
+  const keyv = new Keyv({ store: new KeyvStore(connect({ nodes: () => { throw new Error("no nodes"); } })) });
+  const errors = [];
+  keyv.on("error", (error) => errors.push(error));
+  expect([await keyv.has("k"), errors.length]).toEqual([false, 1]);
+});
+
+test.it("an application can give the store methods of its own", ({ expect }) => {
+  const has = () => true;
+  expect(Object.assign(store(), { has }).has).toBe(has);
+});
+
+// The suite has no release for Keyv 6.
+test.describe("Keyv 6", () => {
+  const open = (namespace, options) => new Keyv6({ store: store(), namespace, ...options });
+
+  test.it("shares its entries with Keyv 5", async ({ expect }) => {
+    const [older, newer] = [new Keyv({ store: store(), namespace: "both" }), open("both")];
+    expect([await older.set("old", { a: 1 }), await newer.set("new", Buffer.of(255))]).toEqual([true, true]);
+    expect([await newer.get("old"), await older.get("new")]).toEqual([{ a: 1 }, Buffer.of(255)]);
+  });
+
+  test.it("a key expires in the cluster", async ({ expect }) => {
+    const keyv = open("ttl6");
+    await Promise.all([keyv.set("one", 1, 600_000), keyv.setMany([{ key: "many", value: 1, ttl: 600_000 }]), keyv.set("never", 1)]);
+    const [one, many, never] = await client.getMany(["ttl6:one", "ttl6:many", "ttl6:never"]);
+    for (const { ttlMs } of [one, many]) expect(ttlMs).toSatisfy((ms) => ms > 300_000 && ms <= 600_000);
+    expect(never.ttlMs).toBeUndefined();
+  });
+
+  test.it.for([true, false])("works on many keys, with checkExpired: %s", async (checkExpired, { expect }) => {
+    const keyv = open("many6", { checkExpired });
+    expect(await keyv.setMany([{ key: "a", value: 0 }, { key: "b", value: 2 }, { key: "a", value: 1 }])).toEqual([true, true, true]);
+    expect(await keyv.getMany(["a", "none", "b"])).toEqual([1, undefined, 2]);
+    expect([await keyv.has("a"), await keyv.has("none"), await keyv.hasMany(["none", "b"])]).toEqual([true, false, [false, true]]);
+    expect([await keyv.deleteMany(["a", "none"]), await keyv.delete("b"), await client.count("many6:")]).toEqual([[true, false], true, 0]);
+  });
+
+  test.it.for(["own6", undefined])("iterates and clears only the namespace %s", async (namespace, { expect }) => {
+    const [keyv, other, lookalike] = [open(namespace), open("other6"), `${namespace ?? "keyv"}:k`];
+    await keyv.clear();
+    await Promise.all([keyv.set("k", 1), keyv.set(lookalike, 2), other.set("k", 3)]);
+    expect(Object.fromEntries(await Array.fromAsync(keyv.iterator()))).toEqual({ k: 1, [lookalike]: 2 });
+    await keyv.clear();
+    expect([await keyv.get("k"), await keyv.get(lookalike), await other.get("k")]).toEqual([undefined, undefined, 3]);
+  });
+
+  test.it("refuses a store that has another Keyv's namespace", async ({ expect }) => {
+    const shared = store();
+    const first = new Keyv6({ store: shared, namespace: "first6" });
+    for (const namespace of ["second6", undefined]) expect(() => new Keyv6({ store: shared, namespace })).toThrow(/give each its own/);
+    expect(() => new Keyv({ store: shared, namespace: "first6" })).toThrow(/give each its own/);
+    await first.set("k", 1);
+    first.namespace = "renamed6";
+    await first.set("k", 2);
+    expect([await client.count("first6:"), await client.count("second6:"), await client.count("renamed6:")]).toEqual([1, 0, 1]);
+  });
 });

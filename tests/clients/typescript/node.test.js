@@ -1,10 +1,11 @@
-// What only `distrikv/node` does.
+// What only the client for Node does.
 import assert from "node:assert/strict";
 import http from "node:http";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import timers from "node:timers";
-import * as plain from "distrikv";
+import * as withFetch from "distrikv/fetch";
+import * as forNode from "distrikv/node";
 import { connect, eventually, kv, skipTime } from "./cluster.js";
 import { echo, ignore, mockNode, twoShards } from "./mock_node.js";
 
@@ -12,11 +13,15 @@ const getAll = (client, keys, options) => Promise.all(keys.map((key) => client.g
 /** Stops the client's timers, so that a busy machine cannot make a batch look silent. */
 const stopTimers = (t) => t.mock.method(globalThis, "setTimeout", ignore);
 
-test("both entry points export the same objects, except for Client", () => {
+test("all entry points export the same objects, except for the Client with fetch", () => {
   const require = createRequire(import.meta.url);
-  for (const [one, other] of [[plain, kv], [require("distrikv"), require("distrikv/node")]]) {
+  for (const [one, other, plain] of [[withFetch, forNode, kv], ["distrikv/fetch", "distrikv/node", "distrikv"].map(require)]) {
+    assert.equal(plain, other);
     assert.deepEqual(Object.keys({ ...one, ...other }).filter((name) => one[name] !== other[name]), ["Client"]);
-    assert.ok(other.Client.prototype instanceof one.Client);
+    class Own extends other.Client {}
+    const classes = [one.Client, other.Client, Own];
+    const instances = [...classes.map((Client) => new Client({ nodes: "http://localhost" })), {}];
+    assert.deepEqual(instances.map((instance) => classes.filter((Class) => instance instanceof Class).length), [2, 2, 3, 0]);
   }
 });
 
@@ -31,6 +36,36 @@ test("clients share their connections, and use neither fetch nor the global agen
   await connect({ nodes: node.url, agent }).get("k");
   assert.equal(mock.callCount(), 1);
   assert.throws(() => connect({ agent, fetch }), /either agent or fetch/);
+});
+
+test("a lock takes five requests, and its release leaves the wait for its key open until the lease is revoked", async (t) => {
+  const isWait = ({ request }) => request.method === "GET";
+  const [replies, wasOpen] = [{ "POST /v1/leases": 201, "PUT /v1/kv/k": 201, "DELETE /v1/leases/id": 204 }, []];
+  let answersWait = true;
+  const node = await mockNode(t, (call) => {
+    const [{ method, url }, wait] = [call.request, node.calls.findLast(isWait)];
+    if (isWait(call)) return;
+    if (url !== "/v1/batch") return call.response.writeHead(replies[`${method} ${url.split("?")[0]}`], { ETag: '"1-1"' }).end("id");
+    wasOpen.push(!wait.request.socket.destroyed);
+    if (answersWait) wait.response.writeHead(404).end(JSON.stringify({ error: { code: "not_found" } }));
+    echo(call);
+  });
+  const agent = new http.Agent({ keepAlive: true });
+  const { mock } = t.mock.method(agent, "createConnection");
+  const client = connect({ nodes: node.url, agent, checkCluster: false });
+  const lockAndRelease = async () => {
+    const before = node.calls.length;
+    const lock = await client.lock("k", { ttlMs: 3_600_000 });
+    await eventually(() => node.calls.slice(before).some(isWait));
+    const released = lock.release();
+    assert.deepEqual([lock.held(), lock.signal.reason.code], [false, "lease_ended"]);
+    await released;
+  };
+  for (let count = 0; count < 5; count++) await lockAndRelease();
+  assert.deepEqual([node.calls.length, mock.callCount(), wasOpen], [25, 2, Array(5).fill(true)]);
+  answersWait = false;
+  await lockAndRelease();
+  await node.calls.findLast(isWait).closed;
 });
 
 test("concurrent gets with equal options share a request", async (t) => {
@@ -157,8 +192,13 @@ test("batched gets time out, also while they wait for a connection", async (t) =
 test("gets and their retries need no tick of fake timers", async (t) => {
   const node = await mockNode(t, (call) => (node.calls.length < 3 ? call.response.writeHead(429).end() : echo(call)));
   const { Client } = createRequire(import.meta.url)("distrikv/node"); // CommonJS sees a later change of node:timers
-  if (t.mock.timers) t.mock.timers.enable(); // since Node 18.19
-  else t.mock.method(timers, "setImmediate", ignore);
+  t.mock.timers.enable();
   assert.deepEqual(await getAll(new Client({ nodes: node.url }), ["a", "b"]), ["a", "b"]);
   assert.deepEqual(node.calls[0].keys, ["a", "b"]);
+});
+
+test("requests have a User-Agent, as those of fetch do", async (t) => {
+  const node = await mockNode(t);
+  await connect({ nodes: node.url }).get("k");
+  assert.equal(node.calls[0].request.headers["user-agent"], "distrikv");
 });

@@ -33,7 +33,7 @@ describe("queues", { concurrency: true }, () => {
     assert.throws(() => first.value, /not UTF-8/);
     assert.equal(await queue.take(NOW), undefined);
     const { oldestAgeMs, ...counts } = await queue.status();
-    assert.deepEqual([counts, typeof oldestAgeMs], [{ ready: 0, held: 1, delayed: 1, dead: 0, capped: false }, "number"]);
+    assert.deepEqual([counts, typeof oldestAgeMs], [{ ready: 0, held: 1, delayed: 1, dead: 0, capped: false, paused: false }, "number"]);
 
     await first.extend();
     await first.giveBack(1);
@@ -167,7 +167,9 @@ describe("queues", { concurrency: true }, () => {
     await worker.stop();
     assert.deepEqual(seen.sort(), ["bad 1", "bad 2", "bad 3", "good 1"]);
     assert.deepEqual(worker.errors.map(({ error, job }) => [error.message, job.id]), Array(3).fill(["no such address", id]));
-    assert.deepEqual((await all(queue.dead())).map((job) => ({ ...job })), [{ id, value: "bad", contentType: "text/x" }]);
+    const [{ error, diedAtMs, ...dead }] = await all(queue.dead());
+    assert.deepEqual([dead, typeof diedAtMs], [{ id, value: "bad", contentType: "text/x", tries: 3 }, "number"]);
+    assert.match(error, /^Error: no such address\n +at .*queue\.test\.js/);
     assert.deepEqual([await queue.revive(id), await queue.revive(id)], [true, false]);
     assert.deepEqual(await queue.take().then((job) => [job.id, job.attempt]), [id, 1]);
   });
@@ -184,6 +186,65 @@ describe("queues", { concurrency: true }, () => {
       await worker.stop();
       assert.ok(delays[0][1] >= 0.75 * longestMs && delays[0][1] <= longestMs, delays[0][0]);
     }
+  });
+
+  test("a delay that is a timestamp is refused", async () => {
+    const [queue, delayMs] = [newQueue(), Date.now() + 60_000];
+    await queue.add("job");
+    const job = await queue.take();
+    const calls = [() => queue.add("job", { delayMs }), async () => op.addJob(queue, "job", { delayMs }), () => job.giveBack(delayMs),
+      () => job.snooze(delayMs), () => queue.work(assert.fail, { retryDelayMs: delayMs })];
+    for (const call of calls) await assert.rejects(call, { name: "RangeError", message: /timestamp/ });
+  });
+
+  test("queues and their jobs are listed, paused and resumed", async () => {
+    const folder = `${randomUUID()} é`;
+    const [queue, deeper] = [client.queue(`${folder}/mail`), client.queue(`${folder}/old/mail`)];
+    const values = Array.from({ length: 1100 }, (_, number) => String(number));
+    await Promise.all([deeper.add(Uint8Array.of(255), { delayMs: HOUR_MS, contentType: "image/x" }), ...values.map((value) => queue.add(value))]);
+    const taken = await queue.take({ holdMs: HOUR_MS });
+    await queue.pause();
+    assert.equal(await queue.take(NOW), undefined);
+    assert.deepEqual((await all(queue.jobs())).map(({ value }) => value), values.slice(1));
+    const [[held], [delayed]] = [await all(queue.jobs("held")), await all(deeper.jobs("delayed"))];
+    assert.deepEqual([held.id, held.tries, held.worker.endsWith(`:${process.pid}`), held.holdLeftMs > 0], [taken.id, 1, true, true]);
+    assert.deepEqual([delayed.valueBytes, delayed.contentType, delayed.dueAtMs > Date.now()], [Uint8Array.of(255), "image/x", true]);
+    for (const given of [folder, `${folder}/`]) {
+      const { queues, incomplete } = await client.queues(given);
+      assert.deepEqual([queues.map(({ name, ready, delayed, paused }) => [name, ready, delayed, paused]), incomplete],
+        [[[queue.name, 1099, 0, true], [deeper.name, 0, 1, false]], undefined]);
+    }
+    await queue.resume();
+    assert.equal((await queue.take()).value, "1");
+  });
+
+  test("whatever a handler throws becomes its dead job's error", async (t) => {
+    const queue = newQueue();
+    const cyclic = new kv.PermanentError("loop");
+    const thrown = [null, "text \ud800", { status: 550 }, { big: 1n }, new TypeError("outer", { cause: new RangeError("inner") }), (cyclic.cause = cyclic)];
+    await Promise.all(thrown.map((_, index) => queue.add(String(index))));
+    startWorker(t, queue, ({ value }) => Promise.reject(thrown[value]), { tries: 1 });
+    await eventually(async () => (await queue.status()).dead === thrown.length);
+    assert.deepEqual((await all(queue.dead())).sort((a, b) => a.value - b.value).map(({ error }) => error.split("\n    at ")[0]), ["null", "text \ufffd",
+      '{"status":550}', "[object Object]", "TypeError: outer\nCaused by: RangeError: inner", Array(5).fill("PermanentError: loop").join("\nCaused by: ")]);
+  });
+
+  test("a step that the handler does not await still settles its job", async (t) => {
+    const queue = newQueue();
+    await Promise.all([queue.add("finish"), queue.add("snooze")]);
+    const steps = [];
+    const worker = startWorker(t, queue, (job) => void steps.push(job.value === "snooze" ? job.snooze(HOUR_MS) : job.finish([op.increment(queue.name)])));
+    await eventually(() => steps.length === 2);
+    await Promise.all([...steps, worker.stop()]);
+    assert.deepEqual([worker.errors, await client.get(queue.name), (await queue.status()).delayed], [[], "1", 1]);
+  });
+
+  test("a retryDelayMs that fails is reported, and the job gets the default pause", async (t) => {
+    const [queue, attempts] = [newQueue(), []];
+    await queue.add("job");
+    const { errors } = startWorker(t, queue, ({ attempt }) => assert.equal(attempts.push(attempt), 2), { holdMs: HOUR_MS, retryDelayMs: () => NaN });
+    await eventually(() => isEmpty(queue));
+    assert.deepEqual([attempts, errors.map(({ error }) => error.name)], [[1, 2], ["AssertionError", "RangeError"]]);
   });
 
   test("dead jobs are listed, revived and dropped, in any number", async () => {
@@ -326,7 +387,11 @@ describe("queues", { concurrency: true }, () => {
       await assert.rejects(queue.take(options), RangeError);
       await assert.rejects(queue.work(() => undefined, options), RangeError);
     }
-    for (const options of [{ concurrency: 0 }, { retryDelayMs: -1 }]) await assert.rejects(queue.work(() => undefined, options), RangeError);
+    for (const options of [{ concurrency: 0 }, { retryDelayMs: -1 }, { timeLimitMs: 0 }, { timeLimitMs: 2 ** 31 }, { gracePeriodMs: "5s" }]) {
+      await assert.rejects(queue.work(() => undefined, options), RangeError);
+    }
+    await assert.rejects(queue.jobs("dead").next(), /dead\(\) lists the dead jobs/);
+    await assert.rejects(client.queues({ timeoutMs: 1 }), /takes a folder/);
     await assert.rejects(queue.work({ concurrency: 2 }), TypeError);
     await assert.rejects(queue.dropDead(undefined), /expected a job's id/);
 
@@ -346,6 +411,65 @@ test("a job that outlasts its hold runs once", async (t) => {
   const { errors } = startWorker(t, queue, (job) => (attempts.push(job.attempt), sleep(5000)), { concurrency: 2, holdMs: 2000 });
   await eventually(() => isEmpty(queue));
   assert.deepEqual([attempts, errors], [[1], []]);
+});
+
+const compute = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+test("after a handler has blocked the event loop, the holds are extended before the next one starts", async (t) => {
+  const queue = newQueue();
+  let events = "";
+  await Promise.all(Array.from({ length: 3 }, () => queue.add("job")));
+  const noting = (url, init) => ((events += url.includes("/receipts/") ? "e" : ""), fetch(url, init));
+  startWorker(t, connect({ fetch: noting }).queue(queue.name), async () => {
+    for (let count = 0; count < 10; count++) await undefined;
+    compute(400);
+    events += "H";
+  }, { concurrency: 3, holdMs: 3000 });
+  await eventually(() => isEmpty(queue));
+  assert.match(events, /^e*He+He+He*$/);
+});
+
+test("a lone worker does not take its own jobs, although their handlers block it for longer than the hold", async (t) => {
+  const [queue, attempts] = [newQueue(), []];
+  await Promise.all(Array.from({ length: 3 }, () => queue.add("job")));
+  let gate;
+  const { errors } = startWorker(t, queue, async ({ attempt }) => {
+    await (gate ??= sleep(100));
+    if (attempts.push(attempt) <= 3) compute(700);
+  }, { concurrency: 10, holdMs: 1200 });
+  await eventually(() => isEmpty(queue));
+  assert.deepEqual([attempts, errors], [[1, 1, 1], []]);
+});
+
+test("a handler that computes beyond its time limit has failed", async (t) => {
+  const queue = newQueue();
+  await queue.add("job");
+  const { errors } = startWorker(t, queue, () => compute(50), { timeLimitMs: 10, tries: 1 });
+  await eventually(async () => (await queue.status()).dead === 1);
+  assert.deepEqual(errors.map(({ error }) => error.name), ["TimeLimitExceeded"]);
+});
+
+test("a worker takes no job while its extensions fail, because that could be its own", async (t) => {
+  const [queue, attempts] = [newQueue(), []];
+  let blocked = /^$/;
+  const blocking = (url, init) => (blocked.test(url) ? Promise.reject(new TypeError("fetch failed")) : fetch(url, init));
+  await queue.add("job");
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  // The outage begins before the second take. Takes then work again before extensions do.
+  startWorker(t, connect({ nodes: urls[0], fetch: blocking }).queue(queue.name), (job) => {
+    if (attempts.push(job.attempt) === 1) blocked = /./;
+    return released;
+  }, { concurrency: 2, holdMs: 1000 });
+  await eventually(async () => attempts.length > 0 && (await queue.status()).ready === 1);
+  await sleep(300);
+  blocked = /receipts/;
+  await sleep(500);
+  blocked = /^$/;
+  release();
+  await queue.add("next");
+  await eventually(() => isEmpty(queue));
+  assert.deepEqual(attempts, [1, 1]);
 });
 
 const noRoute = async () => new Response("404 page not found", { status: 404 });

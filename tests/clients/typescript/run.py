@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -24,12 +25,18 @@ from system_test import RING, SystemTest  # noqa: E402
 
 MANUAL = Page(ROOT / "gateway/docs/typescript.md")
 PATH = f"{os.environ['PATH']}:{ROOT}/build/tools/bin"  # see scripts/install-dependencies
-ENTRY_POINTS = ("distrikv", "distrikv/node")
+ENTRY_POINTS = ("distrikv/fetch", "distrikv")
 COMMONJS = """
 import { Client } from "distrikv";
 declare const process: { argv: string[] };
 const client = new Client({ nodes: process.argv[2], timeoutMs: 60_000 });
 client.put("commonjs", "bytes").then(() => client.getEntry("commonjs")).then((entry) => new Blob([entry!.valueBytes]).text()).then(console.log);
+"""
+EXPRESS = """
+import express from "express";
+import session from "express-session";
+import { SessionStore } from "distrikv/express-session";
+express().use(session({ store: new SessionStore(client), secret: "text", resave: false, saveUninitialized: false }));
 """
 
 
@@ -81,13 +88,13 @@ class Package(SystemTest):
                          hello.output.splitlines() + re.findall(r"(?m)^console\.log.*; // (.*)", program))
 
     def test_the_examples_of_the_manual_have_strict_types(self) -> None:
-        (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")))
+        (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")) + EXPRESS)
         self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "nodenext", "manual.ts")
 
     def test_commonjs_has_the_code_and_its_types(self) -> None:
         (self.folder / "program.cts").write_text(COMMONJS)
         self.output("tsc", "--strict", "--skipDefaultLibCheck", "--module", "node16", "program.cts")
-        # Node 22.12 and newer can require an ES module, but Jest cannot.
+        # Node can require an ES module, but Jest cannot.
         self.assertIn("/dist/cjs/", self.output("node", "--print", "require.resolve('distrikv')"))
         self.assertEqual(self.output("node", "program.cjs", f"http://{self.shared.hosts['a']}:8080"), "bytes\n")
 
@@ -103,14 +110,34 @@ class Package(SystemTest):
             self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", project, source)
             self.assertEqual(self.output("node", "--print", f"typeof require('./{project}/node_modules/distrikv').Client"), "function\n")
 
-    def test_the_client(self) -> None:
+    def test_the_client_with_fetch(self) -> None:
         self.addCleanup(self.print_logs, self.shared)
-        self.run_tests("client.test.js", "distrikv", self.shared)
+        self.run_tests("client.test.js", "distrikv/fetch", self.shared)
 
-    def test_the_client_of_distrikv_node(self) -> None:
+    def test_the_client_for_node(self) -> None:
         cluster = self.cluster()
-        for file in "client.test.js", "node.test.js":
-            self.run_tests(file, "distrikv/node", cluster)
+        for file in "client.test.js", "node.test.js", "writes.test.js":
+            self.run_tests(file, "distrikv", cluster)
+
+    def test_batches_of_writes_beside_failing_nodes(self) -> None:
+        cluster = self.cluster({"s1": ["a", "b"], "s2": ["d"]})
+        cluster.wait_healthy()
+        self.output("env", f"DISTRIKV={cluster.programs}/distrikv", "node", "write_faults.test.js", cluster=cluster)
+
+    def test_batches_of_writes_keep_each_users_rights(self) -> None:
+        self.run_as_users("writes_secure.test.js", {"ada": "--write=ada/", "bob": "--write=bob/"}, ["distrikv"])
+
+    def test_the_plain_import_uses_fetch_except_in_node(self) -> None:
+        self.assertEqual(self.output("node", "entry.js", cluster=self.shared), "node:http\n")
+        for options, transport in (("--platform=node", "node:http"), ("--platform=browser", "fetch"), ("--platform=neutral", "fetch"),
+                                   ("--platform=node --conditions=workerd", "fetch"), ("--platform=node --conditions=edge-light", "fetch")):
+            self.output("esbuild", "entry.js", "--bundle", "--outfile=bundle.cjs", "--format=cjs", *options.split())
+            self.assertEqual(self.output("node", "bundle.cjs", cluster=self.shared), f"{transport}\n", options)
+
+    def test_processes_from_one_snapshot_share_no_idempotency_key(self) -> None:
+        self.output("esbuild", "snapshot.js", "--bundle", "--outfile=snapshot.cjs", "--platform=node")
+        self.output("node", "--snapshot-blob=snapshot.blob", "--build-snapshot", "snapshot.cjs")
+        self.assertEqual([self.output("node", "--snapshot-blob=snapshot.blob", cluster=self.shared) for _ in range(2)], ["1\n", "2\n"])
 
     def test_both_transports(self) -> None:
         self.run_with_both_entry_points("transport.test.js")
@@ -124,7 +151,7 @@ class Package(SystemTest):
     def test_express(self) -> None:
         cluster = self.cluster()
         cluster.wait_healthy()
-        self.run_tests("express.test.js", "distrikv/node", cluster)
+        self.run_tests("express.test.js", "distrikv", cluster)
 
     def test_other_users_need_no_express(self) -> None:
         project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -146,9 +173,11 @@ class Package(SystemTest):
     def test_deno(self) -> None:
         self.require("deno")
         self.output("deno", "run", "--allow-net", "--allow-env", "--no-lock", "runtime.js", cluster=self.shared)
+        self.assertEqual(self.output("deno", "run", "--allow-net", "--allow-env", "--no-lock", "entry.js", cluster=self.shared), "fetch\n")
 
     def test_bun(self) -> None:
         self.require("bun")
+        self.assertEqual(self.output("bun", "entry.js", cluster=self.shared), "fetch\n")
         self.output("bun", "runtime.js", cluster=self.shared)
         self.output("env", "BUN_CONFIG_MAX_HTTP_REQUESTS=1000", "bun", "runtime.js", cluster=self.shared)
 
@@ -164,7 +193,8 @@ class Package(SystemTest):
             self.run_tests("failover.test.js", entry_point, cluster)
 
     def test_job_queues(self) -> None:
-        self.run_with_both_entry_points("queue.test.js")
+        for file in "queue.test.js", "queue_requests.test.js":
+            self.run_with_both_entry_points(file)
 
     def test_workers_outlive_a_frozen_node_and_a_killed_primary(self) -> None:
         clusters = [self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]}) for _ in ENTRY_POINTS]
@@ -174,21 +204,26 @@ class Package(SystemTest):
             list(pool.map(self.run_tests, ["queue_faults.test.js"] * len(clusters), ENTRY_POINTS, clusters))
 
     def test_a_queue_needs_only_a_grant_on_its_keys(self) -> None:
+        self.run_as_users("queue_secure.test.js", {"worker": "--write=shop/{mail}.queue/", "reader": "--read=shop/{mail}.queue/"}, ENTRY_POINTS)
+
+    def run_as_users(self, file: str, grants: Mapping[str, str], entry_points: Sequence[str]) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
         tokens = {}
-        for user, grant in ("worker", "--write=shop/{mail}.queue/"), ("reader", "--read=shop/{mail}.queue/"):
+        for user, grant in grants.items():
             self.succeeds(cluster.cli("user", "add", user, grant, f"--out={cluster.folder / user}.json"))
             tokens[user] = json.loads((cluster.folder / f"{user}.json").read_text())["token"]
-        for entry_point in ENTRY_POINTS:
+        for entry_point in entry_points:
             self.output("env", f"ENTRY_POINT={entry_point}", f"TOKENS={json.dumps(tokens)}",
-                        f"NODE_EXTRA_CA_CERTS={cluster.credentials_folder}/ca.pem", "node", "queue_secure.test.js", cluster=cluster)
+                        f"NODE_EXTRA_CA_CERTS={cluster.credentials_folder}/ca.pem", "node", file, cluster=cluster)
 
     def test_keyv(self) -> None:
-        # Unpacked by hand: it declares SQLite and 140 other packages that it never loads, and npm 9 cannot override them.
+        # Unpacked by hand: it declares SQLite and 140 other packages that it never loads. It imports Keyv 5.
         suite = self.folder / "node_modules/@keyv/test-suite"
         suite.mkdir()
         tarball = self.output("npm", "pack", "--silent", "--prefer-offline", "@keyv/test-suite@2.1.2").strip()
         self.output("tar", "--extract", "--strip-components=1", "--file", tarball, "--directory", suite)
+        (suite / "node_modules").mkdir()
+        (suite / "node_modules/keyv").symlink_to(self.folder / "node_modules/keyv-5")
         self.output("vitest", "run", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.shared)
 
 

@@ -34,12 +34,12 @@ for (const round of [1, 2]) {
   assert.equal(await lock.release(), true);
 }
 
-// A worker's open takes end with its signal, or the process would not exit.
+// A worker's open take ends with its signal, or the process would not exit.
 const [queue, stop] = [client.queue(`${prefix}jobs`), new AbortController()];
 await queue.add(Uint8Array.of(255, 0), { idempotencyKey: prefix });
 await queue.work(async (job) => {
   await job.finish([op.put(`${prefix}job`, job.valueBytes)]);
   stop.abort();
-}, { concurrency: 3, signal: stop.signal });
+}, { concurrency: 300, signal: stop.signal });
 assert.deepEqual((await client.getEntry(`${prefix}job`)).valueBytes, Uint8Array.of(255, 0));
 assert.equal(await queue.take({ timeoutMs: 0 }), undefined);

@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { createSecureServer } from "node:http2";
 import { createConnection, createServer } from "node:net";
 import { test } from "node:test";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { connect, entryPoint, eventually, kv, skipTime, urls } from "./cluster.js";
@@ -109,7 +111,7 @@ async function unreachableUrl(t) {
   return `http://127.0.0.1:${port}`;
 }
 
-test("a probe of an unreachable machine leaves no connection attempt behind", { skip: entryPoint !== "distrikv" || !process.getBuiltinModule }, async (t) => {
+test("a probe of an unreachable machine leaves no connection attempt behind", { skip: entryPoint !== "distrikv/fetch" }, async (t) => {
   const [unreachable, sound] = [await unreachableUrl(t), await mockNode(t)];
   assert.equal(await outputOf(`
     (await import("node:diagnostics_channel")).subscribe("undici:client:connectError", ({ error }) => console.log(error.code));
@@ -119,6 +121,48 @@ test("a probe of an unreachable machine leaves no connection attempt behind", { 
     while (fetch !== real) await client.get("k");
     Date.now = () => now() + 11_000;
     console.log(await client.get("done"));`), "done\n");
+});
+
+/** A proxy that offers HTTP/2, and answers each get with "k". After forget(), its open connections carry nothing, as if a NAT had dropped them. */
+async function secureProxy(t) {
+  const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout - -subj /CN=proxy -addext subjectAltName=IP:127.0.0.1";
+  const { stdout: pem } = await promisify(execFile)("openssl", request.split(" "));
+  const trusted = getCACertificates();
+  setDefaultCACertificates([pem.slice(pem.indexOf("-----BEGIN CERTIFICATE"))]);
+  const server = createSecureServer({ key: pem, cert: pem, allowHTTP1: true }, (_, response) => echo({ keys: ["k"], response }));
+  const sockets = [];
+  const relay = createServer((front) => {
+    const back = createConnection(server.address().port, "127.0.0.1");
+    front.on("error", ignore).pipe(back).on("error", ignore).pipe(front);
+    sockets.push(front, back);
+  });
+  await Promise.all([server, relay].map((one) => once(one.listen(0, "127.0.0.1"), "listening")));
+  t.after(() => (setDefaultCACertificates(trusted), server.close(), relay.close(), sockets.forEach((socket) => socket.destroy())));
+  return { url: `https://127.0.0.1:${relay.address().port}`, forget: () => sockets.forEach((socket) => socket.unpipe().resume()) };
+}
+
+test("a dead connection to a proxy that offers HTTP/2 is replaced", async (t) => {
+  const proxy = await secureProxy(t);
+  const client = connect({ nodes: proxy.url, checkCluster: false, timeoutMs: 8000 });
+  assert.equal(await client.get("k"), "k");
+  proxy.forget();
+  assert.equal(await client.get("k"), "k");
+});
+
+test("the application's dispatcher for fetch applies", { skip: entryPoint !== "distrikv/fetch" }, async (t) => {
+  const client = connect({ nodes: (await secureProxy(t)).url, checkCluster: false });
+  await client.get("k");
+  const [real, dispatcher] = [fetch, globalThis[Symbol.for("undici.globalDispatcher.2")]];
+  const global = t.mock.method(dispatcher, "dispatch");
+  await client.get("k");
+  assert.equal(global.mock.callCount(), 1);
+  const own = { dispatch: t.mock.fn((...given) => dispatcher.dispatch(...given)) };
+  t.mock.method(globalThis, "fetch", (url, init) => real(url, { dispatcher: own, ...init }));
+  await client.get("k");
+  assert.equal(own.dispatch.mock.callCount(), 1);
+  fetch.mock.mockImplementation((url, init) => real(url, Object.assign(init, { dispatcher: own })));
+  await client.get("k");
+  assert.equal(own.dispatch.mock.callCount(), 2);
 });
 
 const reports = (topology, status = 200) => (response) => response.writeHead(status).end(JSON.stringify(topology));

@@ -149,7 +149,7 @@ test("a lock's waiter keeps a put open for less than a proxy's timeout, resends 
 
 test("slots are those of the nodes, at every length of a key", () => {
   const require = createRequire(import.meta.url);
-  const { slotOf, xxh3 } = require(require.resolve("distrikv").replace(/index\.js$/, "slots.js"));
+  const { slotOf, xxh3 } = require(require.resolve("distrikv/fetch").replace(/index\.js$/, "slots.js"));
   const { vectors } = JSON.parse(readFileSync("slot_vectors.json"));
   assert.deepEqual(vectors.map(({ key_hex: hex }) => slotOf(Buffer.from(hex, "hex"))), vectors.map(({ slot }) => slot));
   const key = Uint8Array.from({ length: 1024 }, (_, index) => (index * 7) % 251);

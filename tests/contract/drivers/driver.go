@@ -20,6 +20,7 @@ type call struct {
 
 type clientSettings struct {
 	URLs       []string
+	Token      string
 	MaxCalls   int  `json:"max_calls"`
 	SkipsCheck bool `json:"skips_check"`
 }
@@ -27,7 +28,6 @@ type clientSettings struct {
 var settings struct {
 	clientSettings
 	Further   []clientSettings
-	Token     string
 	TimeoutMs time.Duration `json:"timeout_ms"`
 	TTLMs     time.Duration `json:"ttl_ms"`
 }
@@ -41,7 +41,7 @@ func check(err error) {
 }
 
 func (s clientSettings) newClient() *distrikv.Client {
-	config := distrikv.Config{Nodes: s.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond, MaxCalls: s.MaxCalls}
+	config := distrikv.Config{Nodes: s.URLs, Token: s.Token, Timeout: settings.TimeoutMs * time.Millisecond, MaxCalls: s.MaxCalls}
 	config.SkipClusterCheck = s.SkipsCheck
 	client, err := distrikv.New(config)
 	check(err)

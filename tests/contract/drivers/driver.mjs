@@ -12,7 +12,7 @@ function newClient(own) {
     ...(own.max_calls && { maxConnections: own.max_calls }),
     ...(own.skips_check && { checkCluster: false }),
     timeoutMs: settings.timeout_ms || undefined,
-    token: settings.token ? () => tokens.getStore() || settings.token : undefined,
+    ...(own.token && { token: own === settings ? () => tokens.getStore() || own.token : own.token }), // with a function, writes share no batch
   });
 }
 

@@ -1,5 +1,7 @@
-"""A job queue whose HTTP routes are missing, as behind a proxy that blocks them."""
+"""A job queue whose HTTP routes are missing or answer nonsense, as behind a faulty proxy."""
 
+import asyncio
+import contextlib
 import http.server
 import threading
 import unittest
@@ -26,18 +28,53 @@ class NoRoutes(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class MissingRoutes(FakeNodeTest):
-    def test_they_are_an_error_and_never_pass_for_a_missing_job(self):
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), NoRoutes))
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+class BrokenTakes(NoRoutes):
+    def do_POST(self):
+        self.close_connection = True
+        with contextlib.suppress(OSError):
+            self.wfile.write(self.server.response)
+
+
+class FaultyProxy(FakeNodeTest):
+    def node_behind(self, handler):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         self.addCleanup(server.shutdown)
         node = self.node()
         topology = msgpack.unpackb(node.topology)
         topology[5][0][2] = f"127.0.0.1:{server.server_port}"  # the node's HTTP address
         node.topology = msgpack.packb(topology)
+        return node, server
+
+    def test_missing_routes_are_an_error_and_never_pass_for_a_missing_job(self):
+        node, _ = self.node_behind(NoRoutes)
         queue, job_id = self.client(node).queue("mail"), "0" * 24
         for step in queue.take, queue.counts, lambda: queue.revive(job_id), lambda: queue.delete_dead(job_id), lambda: queue.work(print):
             self.assertRaisesRegex(distrikv.WrongVersion, "does not serve job queues", step)
+
+    def test_a_broken_response_is_a_failure_of_the_node(self):
+        node, server = self.node_behind(BrokenTakes)
+        ok = b"HTTP/1.1 200 OK\r\n"
+        chunked = ok + b"Transfer-Encoding: chunked\r\n\r\n"
+        invalid = [b"SSH-2.0\r\n\r\n", ok + b"X: " + b"x" * 200_000, ok + b"Content-Length: -1\r\n\r\n", chunked + b"no size\r\n"]
+        cut_off = [b"", ok, ok + b"Content-Length: 9\r\n\r\npart", chunked + b"4\r\npart\r\n"]
+
+        def with_threads():
+            self.client(node, timeout=0.2).queue("mail").take(0)
+
+        async def with_asyncio():
+            async with distrikv.AsyncClient(node.endpoint, timeout=0.2) as client:
+                await client.queue("mail").take(0)
+
+        def problem_of(take):
+            with self.assertRaises(distrikv.Unavailable) as raised:
+                take()
+            return str(raised.exception)
+
+        for server.response in invalid + cut_off:
+            for take in with_threads, lambda: asyncio.run(with_asyncio()):
+                problem = next(text for text in map(problem_of, [take] * 20) if "timed out" not in text and "topology" not in text)
+                self.assertIn("no valid HTTP response" if server.response in invalid else "the connection was closed", problem)
 
 
 if __name__ == "__main__":

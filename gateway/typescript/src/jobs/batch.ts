@@ -1,13 +1,20 @@
 // Batches that may add or finish jobs. Those operations become puts and deletes, which any node can execute.
 import { type BatchOptions, execute, executeAtomically, type Outcome } from "../batch.js";
-import { randomKey, withoutEffect } from "../call.js";
+import { withoutEffect } from "../call.js";
 import type { Entry } from "../entry.js";
 import { BadRequest, ConditionFailed, DistriKVError, JobLost, Unavailable } from "../errors.js";
 import type { Nodes } from "../nodes.js";
 import { ifMissing, isWrite, op, type Operation } from "../operations.js";
+import { randomKey } from "../random.js";
 import { idIn, isJobKey, NAME_RECORD_TTL_MS, nameRecordKey, newJobKey } from "./layout.js";
 
 export const jobLost = (): JobLost => new JobLost("the job's receipt has ended: another worker has taken the job, or it was finished or given back");
+
+/** The put of an add. `key` is below the queue's base. Default: a new one. */
+export function jobPut({ fields, adds }: Operation, key = newJobKey(adds?.delayMs ?? 0)): Operation<string> {
+  const id = idIn(key);
+  return { fields: { op: "put", key: `${adds?.base ?? ""}${key}`, value: fields.value ?? "", content_type: fields.content_type }, read: () => id };
+}
 
 /** Stores each value unless its key exists. Returns the stored ones. */
 async function firstValues(nodes: Nodes, records: [string, string][], { signal, timeoutMs }: BatchOptions): Promise<string[]> {
@@ -27,36 +34,30 @@ async function firstValues(nodes: Nodes, records: [string, string][], { signal, 
 /** Gives each add its key. A write that another call may repeat must have the same keys then, so those are stored first. */
 async function withJobKeys(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Operation[]> {
   const idempotencyKey = options.idempotencyKey ?? undefined;
-  const jobs = operations.flatMap(({ adds, fields }, index) => (adds ? [{ ...adds, fields, index, key: newJobKey(adds.delayMs, randomKey()) }] : []));
+  const adds = operations.flatMap(({ adds: add, fields }) => (add ? [{ ...add, job: fields.value ?? "" }] : []));
   const stored = idempotencyKey === undefined ? [] : await firstValues(nodes,
-    jobs.map(({ base, fields, key }, ordinal) => [nameRecordKey(base, idempotencyKey, ordinal, fields.value ?? ""), key]), options);
-  const named = [...operations];
-  for (const [ordinal, job] of jobs.entries()) {
-    const key = stored[ordinal] ?? job.key;
-    named[job.index] = { fields: { ...job.fields, key: job.base + key }, read: () => idIn(key) };
-  }
-  return named;
+    adds.map(({ base, delayMs, job }, ordinal) => [nameRecordKey(nodes.hash, base, idempotencyKey, ordinal, job), newJobKey(delayMs)]), options);
+  return operations.map((operation) => (operation.adds ? jobPut(operation, stored.shift()) : operation));
 }
 
 const hasJobs = (operations: readonly Operation[]): boolean => operations.some(({ adds, finishes }) => adds ?? finishes);
 
-/** `ownKey` is an idempotency key that no other call has. It applies if the caller has given none. */
-export async function executeWithJobs(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
-  ownKey?: string): Promise<Outcome<unknown>[]> {
+export async function executeWithJobs(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
   if (operations.some(({ fields }) => fields.op === "check") && operations.some(isWrite)) {
     throw new TypeError("a check stops the writes beside it only in an atomic batch; use executeAtomically(), or send the check separately");
   }
   if (!hasJobs(operations)) return execute(nodes, operations, options);
   if (operations.some(({ finishes }) => finishes)) throw new TypeError("op.finishJob() needs executeAtomically() or transact()");
-  const { signal, timeoutMs, session, fromReplica, idempotencyKey } = options; // a spread would drop inherited ones
-  const keyed = { signal, timeoutMs, session, fromReplica, idempotencyKey: idempotencyKey ?? ownKey };
-  return execute(nodes, await withJobKeys(nodes, operations, options), keyed);
+  return execute(nodes, await withJobKeys(nodes, operations, options), options);
 }
 
-/** The finishes go before the other writes, which may need the space that they free in a full quota. */
+/**
+ * The finishes go before the other writes, which may need the space that they free in a full quota.
+ * `ownKey` is an idempotency key that no other call has, so the names of its jobs need no record. It excludes one in `options`.
+ */
 export async function executeAtomicallyWithJobs(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
   ownKey?: string): Promise<unknown[]> {
-  const keyed = ownKey === undefined ? options : { ...options, idempotencyKey: options.idempotencyKey ?? ownKey };
+  const keyed = ownKey === undefined ? options : { ...options, idempotencyKey: ownKey };
   if (!hasJobs(operations)) return executeAtomically(nodes, operations, keyed);
   const given = (await withJobKeys(nodes, operations, options)).map((operation, index) => ({ operation, index }));
   const finishes = given.flatMap((step) => (step.operation.finishes ? [step, ...step.operation.finishes.deletes.map((operation) =>

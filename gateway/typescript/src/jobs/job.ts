@@ -1,24 +1,44 @@
 // A job, and what its receipt allows.
 import type { BatchOptions, Results } from "../batch.js";
-import { type Bytes, type PlainBytes, type Query, toBytes } from "../bytes.js";
+import { type Bytes, fromJsonField, type PlainBytes, type Query, toBytes } from "../bytes.js";
 import { Call, type CallOptions } from "../call.js";
 import { defineField } from "../entry.js";
 import { ConditionFailed, DistriKVError, JobLost } from "../errors.js";
-import type { Nodes, Reply } from "../nodes.js";
+import type { HttpRequest, Nodes } from "../nodes.js";
 import { op, type Operation } from "../operations.js";
 import { checkedOptions } from "../options.js";
-import { durationText } from "../time.js";
-import { contentTypeOf } from "../wait.js";
+import { durationText, LazyAbort, unlessAborted } from "../time.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
+import { errorText } from "./error_text.js";
 import { checkedDelay, checkedHold } from "./layout.js";
 import { askQueueRoute } from "./routes.js";
 
+/** A job in the answer to a take, or in a list. */
+export interface JobJson {
+  id: string;
+  value?: string | undefined;
+  value_b64?: string | undefined;
+  content_type?: string | undefined;
+}
+
+export interface TakenJson extends JobJson {
+  receipt: string;
+  try: number;
+}
+
+export const valueIn = (json: JobJson): Bytes => fromJsonField(json.value, json.value_b64) ?? "";
+
 export class StoredJob {
+  /** It stays the same for all tries. */
+  readonly id: string;
   /** Throws TypeError if the job is not UTF-8. */
   declare readonly value: string;
+  readonly contentType: string | undefined;
 
-  /** The id stays the same for all tries. */
-  constructor(readonly id: string, value: Bytes, readonly contentType: string | undefined) {
+  /** @internal */
+  constructor(json: JobJson, value = valueIn(json)) {
+    this.id = json.id;
+    this.contentType = json.content_type;
     defineField(this, "value", value);
   }
 
@@ -27,76 +47,106 @@ export class StoredJob {
   }
 }
 
+/** Who has taken a job, and how. */
+export interface Taker {
+  readonly nodes: Nodes;
+  /** For the header X-Worker. */
+  readonly name: string | undefined;
+  readonly holdMs: number;
+  /** A worker extends holds on its own schedule, which would come too late for a shorter one. */
+  readonly isWorker: boolean;
+}
+
+/** A request that ends a receipt without finishing its job. */
+export type Return = Pick<HttpRequest, "query" | "body">;
+
+export const givingBack = (delayMs: number): Return => ({ query: { delay: durationText(checkedDelay(delayMs)) } });
+export const snoozing = (delayMs: number): Return => ({ query: { snooze: durationText(checkedDelay(delayMs)) } });
+export const settingAside = (error: unknown): Return => ({ query: { dead: true }, body: errorText(error) });
+
 /** A job that was taken. Its methods throw JobLost once its receipt has ended. */
 export class Job extends StoredJob {
   /** Which try this is, from 1. */
   readonly attempt: number;
   readonly receipt: string;
-  readonly #nodes: Nodes;
-  readonly #holdMs: number;
-  readonly #loss = new AbortController();
+  readonly #taker: Taker;
+  readonly #cancellation = new LazyAbort();
+  readonly #stop = new LazyAbort();
   #isSettled = false;
-  /** The requests that end the receipt. It never rejects. */
+  #isHandled = false;
   #endings: Promise<unknown> | undefined;
+  /** The latest extension. It never rejects. */
+  #extension: Promise<unknown> | undefined;
+  /** Until when extend() has asked for the job, by performance.now(). */
+  #askedUntil = 0;
 
   /** @internal */
-  constructor(nodes: Nodes, taken: Reply, holdMs: number) {
-    const [id, receipt] = [taken.header("X-Job-Id"), taken.header("X-Receipt")];
-    if (id === undefined || receipt === undefined) throw taken.error();
-    super(id, taken.body, contentTypeOf(taken));
-    this.attempt = Number(taken.header("X-Try"));
-    this.receipt = receipt;
-    this.#nodes = nodes;
-    this.#holdMs = holdMs;
+  constructor(taker: Taker, json: TakenJson, value?: Bytes) {
+    super(json, value);
+    this.attempt = json.try;
+    this.receipt = json.receipt;
+    this.#taker = taker;
   }
 
-  /** Aborted with JobLost once an extension shows that another worker has taken the job. An outage does not abort it. */
+  /**
+   * Aborted when the handler should give up: with JobLost once an extension shows that another worker has the job, with
+   * TimeLimitExceeded, or at the end of the grace period. An outage does not abort it.
+   */
   get signal(): AbortSignal {
-    return this.#loss.signal;
+    return this.#cancellation.signal;
   }
 
-  /** @internal Whether this object has finished the job or given it back. */
-  get isSettled(): boolean {
-    return this.#isSettled;
+  /** Aborted when the worker stops. The handler may go on. If it throws from then on, the try is not counted. */
+  get stopping(): AbortSignal {
+    return this.#stop.signal;
   }
 
   /** Holds the job for this long from now. Default: as long as the take did. */
-  async extend(holdMs = this.#holdMs, options: CallOptions = {}): Promise<void> {
-    await this.renew(checkedHold(holdMs), checkedOptions("call", options));
-  }
-
-  /** @internal */
-  async renew(holdMs: number, options: CallOptions): Promise<void> {
-    try {
-      await this.#ask(new Call(this.#nodes, "harmless", { ...options, isUrgent: true }), "POST", { hold: durationText(holdMs) });
-    } catch (error) {
-      if (!(error instanceof JobLost)) throw error;
-      await this.#endings; // the job's own finish may have overtaken this request
-      if (!this.#isSettled) this.#loss.abort(error);
-      throw error;
-    }
+  async extend(holdMs = this.#taker.holdMs, options: CallOptions = {}): Promise<void> {
+    checkedOptions("call", options);
+    this.#askedUntil = performance.now() + checkedHold(holdMs);
+    await this.#extend(() => (this.#taker.isWorker ? Math.max(holdMs, this.#taker.holdMs) : holdMs), options);
   }
 
   /** The job is due again after the delay. It has used a try. */
   async giveBack(delayMs = 0, options: CallOptions = {}): Promise<void> {
-    const call = new Call(this.#nodes, "idempotent", checkedOptions("call", options));
-    await this.follow(this.#ask(call, "POST", { delay: durationText(checkedDelay(delayMs)) }).catch((error: unknown) => {
-      if (!(error instanceof JobLost && call.isInDoubt)) throw error; // otherwise an earlier attempt may have ended the receipt
-    }));
+    await this.return(givingBack(delayMs), checkedOptions("call", options));
+  }
+
+  /** The job is due again after the delay, and this try is not counted. */
+  async snooze(delayMs = 0, options: CallOptions = {}): Promise<void> {
+    await this.return(snoozing(delayMs), checkedOptions("call", options));
+  }
+
+  /** The job is dead at once. It keeps up to 4 KiB of the error, which may also be a string. */
+  async setAside(error: unknown = "", options: CallOptions = {}): Promise<void> {
+    await this.return(settingAside(error), checkedOptions("call", options));
   }
 
   /** Deletes the job. The operations commit with that, so they take effect exactly once. Returns as executeAtomically() does. */
   async finish<T extends readonly Operation[] = []>(operations?: readonly [...T], options: BatchOptions = {}): Promise<Results<T>> {
     checkedOptions("batch", options);
+    const { nodes } = this.#taker;
     const given: unknown = operations ?? [];
     if (!Array.isArray(given)) throw new TypeError("finish() takes an array of operations, and then its options");
-    if (given.length === 0) return this.follow(this.#ask(new Call(this.#nodes, "idempotent", options), "DELETE").then(() => [] as Results<T>));
+    if (given.length === 0) return this.follow(this.#ask(new Call(nodes, "idempotent", options), { method: "DELETE" }).then(() => [] as Results<T>));
     try {
-      return (await executeAtomicallyWithJobs(this.#nodes, [...given as Operation[], op.finishJob(this)], options)).slice(0, -1) as Results<T>;
+      const results = await this.follow(executeAtomicallyWithJobs(nodes, [...given as Operation[], op.finishJob(this.receipt)], options));
+      return results.slice(0, -1) as Results<T>;
     } catch (error) {
       if (error instanceof DistriKVError && error.operation === given.length) error.operation = undefined;
       throw error;
     }
+  }
+
+  /** @internal Whether a request of this object has ended the receipt. */
+  get isSettled(): boolean {
+    return this.#isSettled;
+  }
+
+  /** @internal Resolves after those requests, if there was one. */
+  get endings(): Promise<unknown> | undefined {
+    return this.#endings;
   }
 
   /** @internal */
@@ -109,9 +159,58 @@ export class Job extends StoredJob {
     return followed;
   }
 
-  async #ask(call: Call, method: "POST" | "DELETE", query: Query = {}): Promise<void> {
+  /** @internal */
+  async return(request: Return, options: CallOptions): Promise<void> {
+    const call = new Call(this.#taker.nodes, "idempotent", options);
+    await this.follow(this.#ask(call, request).catch((error: unknown) => {
+      if (!(error instanceof JobLost && call.isInDoubt)) throw error; // otherwise an earlier attempt may have ended the receipt
+    }));
+  }
+
+  /** @internal The worker's extension. It never shortens the hold that extend() has asked for. */
+  async renew(options: CallOptions): Promise<void> {
+    await this.#extend(() => Math.max(this.#taker.holdMs, this.#askedUntil - performance.now()), options);
+  }
+
+  /** @internal Aborts `signal`, unless the handler has ended. */
+  cancel(reason: Error): void {
+    if (!this.#isHandled) this.#cancellation.abort(reason);
+  }
+
+  /** @internal */
+  noteStop(reason: Error): void {
+    this.#stop.abort(reason);
+  }
+
+  /** @internal */
+  noteHandled(): void {
+    this.#isHandled = true;
+  }
+
+  /** Extensions take turns, or an earlier and shorter one could arrive last. */
+  async #extend(holdMs: () => number, options: CallOptions): Promise<void> {
+    const { nodes, name } = this.#taker;
+    const earlier = this.#extension;
+    const send = async (): Promise<void> => {
+      if (earlier) await unlessAborted(earlier, options.signal);
+      const query: Query = { hold: durationText(holdMs()) };
+      await this.#ask(new Call(nodes, "harmless", { ...options, isUrgent: true }), { query, headers: { "X-Worker": name } });
+    };
+    const sent = send();
+    this.#extension = sent.catch(() => earlier);
     try {
-      (await askQueueRoute(this.#nodes, call, { method, path: `/v1/receipts/${this.receipt}`, query })).expect(204);
+      await sent;
+    } catch (error) {
+      if (!(error instanceof JobLost)) throw error;
+      await this.#endings; // the job's own finish may have overtaken this request
+      if (!this.#isSettled) this.cancel(error);
+      throw error;
+    }
+  }
+
+  async #ask(call: Call, request: Partial<HttpRequest>): Promise<void> {
+    try {
+      (await askQueueRoute(this.#taker.nodes, call, { method: "POST", path: `/v1/receipts/${this.receipt}`, ...request })).expect(204);
     } catch (error) {
       throw error instanceof ConditionFailed ? jobLost() : error;
     }

@@ -51,7 +51,12 @@ class HttpTransfer implements Transfer {
       this.#wakeReader?.();
     });
     message.on("error", (error) => { this.abort(error); });
-    return { status: message.statusCode, header: (name) => message.headers[name.toLowerCase()], read: () => this.#read(message) };
+    return {
+      status: message.statusCode,
+      header: (name) => message.headers[name.toLowerCase()],
+      takeRest: () => (this.#isComplete ? this.#pieces.splice(0) : undefined),
+      read: () => this.#read(message),
+    };
   }
 
   async #read(message: http.IncomingMessage): Promise<Uint8Array | undefined> {
@@ -77,6 +82,8 @@ export function httpTransport(given: http.Agent | undefined): Transport {
     endpoints.set(node, endpoint);
     const { isSecure, hostname, port, prefix } = endpoint;
     const agent = given ?? (isSecure ? httpsAgent : httpAgent);
-    return new HttpTransfer((isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent }).end(body));
+    const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent });
+    request.setHeader("User-Agent", "distrikv"); // web application firewalls refuse a request without one
+    return new HttpTransfer(request.end(body));
   };
 }

@@ -1,9 +1,11 @@
-// The entry point `distrikv/node`: the names of `distrikv`, with a client that needs less CPU time.
+// The entry point `distrikv/node`, which is also `distrikv` in Node: the names of `distrikv/fetch`, with a client that needs less CPU time.
+import { createHash } from "node:crypto";
 import { Client as FetchClient } from "../client.js";
 import type { ClientOptions as FetchClientOptions } from "../nodes.js";
 import { checkedOptions } from "../options.js";
 import { GetBatcher } from "./get_batcher.js";
 import { httpTransport } from "./http_transport.js";
+import { WriteBatcher } from "./write_batcher.js";
 
 export * from "../index.js";
 
@@ -12,11 +14,24 @@ export interface ClientOptions extends FetchClientOptions {
   agent?: { destroy(): void } | undefined;
 }
 
-/** Uses node:http, and sends concurrent gets as one request. With a `fetch` it does neither, because that may add each caller's credentials. */
+function sha256(...pieces: Uint8Array[]): string {
+  const hash = createHash("sha256");
+  for (const piece of pieces) hash.update(piece);
+  return hash.digest("hex");
+}
+
+/** Uses node:http, and sends concurrent calls in batches. With a `fetch` it does neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
   constructor(options: ClientOptions) {
     const { agent, ...common } = checkedOptions("client", options, ["agent"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
-    super(common, common.fetch ? {} : { transport: httpTransport(agent), reader: (nodes) => new GetBatcher(nodes) });
+    super(common, common.fetch ? { sha256 } : {
+      sha256, transport: httpTransport(agent), reader: (nodes) => new GetBatcher(nodes), writer: (nodes) => new WriteBatcher(nodes),
+    });
+  }
+
+  /** @internal A client of `distrikv/fetch` counts too, as it does where `distrikv` is that entry point. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return Function.prototype[Symbol.hasInstance].call(this === Client ? FetchClient : this, value);
   }
 }

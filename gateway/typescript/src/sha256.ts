@@ -1,5 +1,5 @@
-// SHA-256 (FIPS 180-4), which only names keys here. WebCrypto is missing in pages without HTTPS, and is not global in Node 18.
-import { joined } from "../bytes.js";
+// SHA-256 (FIPS 180-4), for runtimes without node:crypto. It only names keys. WebCrypto is missing in pages without HTTPS.
+import { joined } from "./bytes.js";
 
 const PRIMES: number[] = [];
 for (let number = 2; PRIMES.length < 64; number++) if (PRIMES.every((prime) => number % prime !== 0)) PRIMES.push(number);
@@ -31,7 +31,10 @@ function compressed(state: State, message: DataView, at: number): State {
   return [a, b, c, d, e, f, g, h].map((word, index) => (word + (state[index] as number)) | 0) as State;
 }
 
-/** The hash of the pieces, one after another, in lowercase hex. REQUIRES: under 512 MiB. */
+/** The hash of the pieces, one after another, in lowercase hex. */
+export type Sha256 = (...pieces: Uint8Array[]) => string;
+
+/** REQUIRES: under 512 MiB. */
 export function sha256(...pieces: Uint8Array[]): string {
   const size = pieces.reduce((bytes, { length }) => bytes + length, 0);
   const message = new DataView(joined([...pieces, new Uint8Array(72 - ((size + 8) % 64))]).buffer);

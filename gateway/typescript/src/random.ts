@@ -1,0 +1,34 @@
+// Random names: the keys of idempotent writes, and the ids of jobs.
+import { toBytes, toText } from "./bytes.js";
+
+/** A call of getRandomValues() costs a fifth of an add in a batch, so it serves the ids of many jobs. */
+const DIGITS_PER_DRAW = 2048;
+/** Each process that starts from a snapshot has the snapshot's digits, so old ones are not used. */
+const DRAW_LIFE_MS = 20;
+const KEY_DIGITS = 32;
+const HEX = toBytes("0123456789abcdef");
+const digitOf = (byte: number): number => HEX[byte & 15] as number;
+
+let unused = "";
+let drawnAt = 0;
+
+function draw(count: number): string {
+  return toText("value", crypto.getRandomValues(new Uint8Array(count)).map(digitOf));
+}
+
+/** In lowercase hex. REQUIRES: at most DIGITS_PER_DRAW. */
+export function randomDigits(count: number): string {
+  const now = Date.now();
+  if (unused.length < count || Math.abs(now - drawnAt) > DRAW_LIFE_MS) [unused, drawnAt] = [draw(DIGITS_PER_DRAW), now];
+  const digits = unused.slice(0, count);
+  unused = unused.slice(count);
+  return digits;
+}
+
+/**
+ * Always a new draw, because a repeated key would lose a write.
+ * The prefix tells the node that a retry keeps the order of its operations, which saves a commit.
+ */
+export function randomKey(): string {
+  return `fixed-order:${draw(KEY_DIGITS)}`;
+}
