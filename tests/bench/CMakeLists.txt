@@ -6,6 +6,7 @@ endif()
 dkv_program(backup_day SOURCES backup_day.cpp USES dkv_backup_folder)
 target_link_options(backup_day PRIVATE LINKER:--defsym=fsync=skip_sync,--defsym=fdatasync=skip_sync)
 dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors CLI11::CLI11)
+dkv_program(distrikv-calls SOURCES applications/calls.cpp USES dkv_client)
 dkv_program(distrikv-load
   SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp tls.cpp
   USES dkv_client PkgConfig::openssl nlohmann_json::nlohmann_json CLI11::CLI11)

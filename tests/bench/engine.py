@@ -9,7 +9,6 @@ from pathlib import Path
 import replay
 from contest import NOT_INSTALLED, OURS, Contest, Row, Schedule, fastest
 from engine_servers import PEERS, RECORD_BYTES, Work, version_of
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize
 from servers import append_command, machine, run
 from session import add_baseline, add_only, conduct, parser_of
@@ -20,7 +19,6 @@ DISK_ROW, DISK_BATCH = "log-1000", 1000
 KEYS, QUICK_KEYS = (1_000_000, 10_000_000), (20_000, 100_000)
 MOST_READ_SECONDS = 5
 CHECKPOINTS = 3
-PART = Part("scripts/bench engine --write")
 
 
 def rows(few: int, many: int) -> list[Row]:
@@ -39,7 +37,6 @@ def rows(few: int, many: int) -> list[Row]:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     few, many = QUICK_KEYS if options.quick else KEYS
     wanted = [row for row in rows(few, many) if not options.only or row.name in options.only]
     schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS),
@@ -62,23 +59,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     if options.baseline and (not options.only or replay.NAME in options.only):
         report[replay.NAME] = replay.measure(run_dir / OURS, options.programs, options.baseline, Work("set", 32, 64, many),
                                              options.rounds, options.seconds)
-    if options.write:
-        write(report, version_of(str(options.programs / "distrikvd")), options.write)
     return report
-
-
-def write(report: Figures, version: str, root: Path) -> None:
-    """A line for each row, with the ratio to each installed store's fastest form."""
-    stores = {name: f"{name.title()} {found}" for name, found in report["versions"].items()}
-    lines = [("", "Operations/s", *(f"Relative to {name.title()}" for name in stores))]
-    for row in report["rows"]:
-        systems = row["systems"]
-        lines.append((row["title"][0].upper() + row["title"][1:], spread_text(fastest(systems[OURS])),
-                      *(f"{ratio_text(fastest(systems[name])['ratio'])}, {systems[name]['fastest']}" if name in systems else ""
-                        for name in stores)))
-    summaries = (fastest(found) for row in report["rows"] for found in row["systems"].values() if found != NOT_INSTALLED)
-    PART.write(root, markdown(lines), *restart_text(report),
-               conditions(report, ", ".join([f"distri-kv {version}", *stores.values()]), summaries))
 
 
 def restart_text(report: Figures) -> list[str]:
@@ -118,10 +99,9 @@ def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench engine", arguments, rounds=(3, 1), seconds=(30, 0.2))
     add_only(parser, [*names, replay.NAME], [])
     add_baseline(parser)
-    add_write(parser)
     options = parser.parse_args(arguments)
-    if replay.NAME in options.only and (not options.baseline or options.write):
-        parser.error(f"the row {replay.NAME} needs --baseline, and cannot be combined with --write")
+    if replay.NAME in options.only and not options.baseline:
+        parser.error(f"the row {replay.NAME} needs --baseline")
     return conduct(options, (OURS, *STORES, "appended"), lambda run_dir: measure(options, run_dir), table)
 
 

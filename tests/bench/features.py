@@ -10,17 +10,15 @@ from functools import partial
 from pathlib import Path
 
 from contest import settle
-from engine_servers import HTTP, Ours, Work, version_of
+from engine_servers import HTTP, Ours, Work
 from feature_uses import USES, Neighbour
 from idle import undisturbed
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize, turns
 from servers import machine, measure_command
 from session import add_only, conduct, is_quick, parser_of, positive, say
 from tables import LOAD_NOTES, aligned
 
 FOLDER = "features"
-PART = Part("scripts/bench features --write")
 NONE, TYPED_KEYS = "none", "typed-keys"
 TITLES = {name: title for name, (title, _) in USES.items()} | {TYPED_KEYS: "A content type and a TTL on the measured keys"}
 CLIENTS = 32
@@ -52,7 +50,6 @@ def measure_turn(folder: Path, name: str, options: argparse.Namespace) -> dict[s
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     rounds: dict[str, list[dict[str, Figures]]] = {name: [] for name in options.only}
     # In the middle, the node without a feature is closest in time to all others.
     order = [*options.only[:len(options.only) // 2], NONE, *options.only[len(options.only) // 2:]]
@@ -66,10 +63,6 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
             summary["ratio"] = ratio(summary, rows[NONE][load])
     report = {"bench": "features", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "rows": rows}
-    if options.write:
-        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
-        PART.write(options.write, markdown(ratio_lines(report)),
-                   conditions(report, subject, (summary for row in rows.values() for summary in row.values())))
     return report
 
 
@@ -87,7 +80,6 @@ def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench features", arguments, rounds=(5, 1), seconds=(1, 0.1))
     parser.add_argument("--keys", type=positive(int), default=4000 if is_quick(arguments) else 100_000, help="number of keys")
     add_only(parser, list(TITLES), list(TITLES))
-    add_write(parser)
     options = parser.parse_args(arguments)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 

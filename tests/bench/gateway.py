@@ -10,10 +10,8 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
-from engine_servers import version_of
 from http_api import TOPOLOGY
 from idle import undisturbed
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from secure import Secure
 from servers import machine, measure_command, own_network
@@ -22,7 +20,6 @@ from swarm import Swarm
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 FOLDER = "gateway"
-PART = Part("scripts/bench gateway --write")
 CURRENT, BASELINE = "this build", "baseline"
 TITLES = DIRECT, FORWARDED, HTTPS = "To the primary", "Forwarded", "HTTPS, to the primary"
 
@@ -43,7 +40,6 @@ def start_build(running: ExitStack, folder: Path, build: Path, first_host: int, 
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     builds = {CURRENT: options.programs} | ({BASELINE: options.baseline} if options.baseline else {})
     rounds: dict[tuple[str, str], list[Figures]] = {turn: [] for turn in itertools.product(TITLES, builds)}
     with ExitStack() as running:
@@ -58,9 +54,6 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         rows.append({"title": title, **found, "ratio": ratio(found[CURRENT], found[BASELINE]) if options.baseline else None})
     report = {"bench": "gateway", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "rows": rows}
-    if options.write:
-        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
-        PART.write(options.write, markdown(ratio_lines(report)), conditions(report, subject, (row[CURRENT] for row in rows)))
     return report
 
 
@@ -83,7 +76,6 @@ def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench gateway", arguments, rounds=(5, 1), seconds=(3, 0.1))
     add_keys(parser, arguments)
     add_baseline(parser)
-    add_write(parser)
     options = parser.parse_args(arguments)
     if options.baseline and not (options.baseline / "distrikv").is_file():
         parser.error(f"there is no distrikv in {options.baseline}")

@@ -1,4 +1,4 @@
-"""scripts/bench queue: the job queue, compared with BullMQ, with the recipe that it replaced, and with itself on a long queue.
+"""scripts/bench queue: the job queue, compared with BullMQ, with a BLMOVE loop, and with itself on a long queue.
 
 Each system is one process of a program in applications/. For each line of its input, it measures for about that many seconds,
 and prints its figures as JSON."""
@@ -10,31 +10,36 @@ import sys
 import time
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
-from functools import partial
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from functools import cached_property, partial
 from pathlib import Path
 
-from clients import APPLICATIONS, GATEWAY, Application, prepare_node
+from clients import Application, prepare_go, prepare_node, prepare_python
 from engine_servers import HOST, VALUE_BYTES, OurCluster, Ours, Redis, Valkey, await_checkpoints, version_of
 from idle import undisturbed, watch_others
 from page import Part, add_write, conditions, markdown, warning
+from replicated_redis import ReplicatedRedis
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
-from servers import DIRECT, Failed, Node, machine, run
+from servers import DIRECT, READY_SECONDS, Failed, Node, machine
 from session import add_only, conduct, is_quick, parser_of, positive, say
 from tables import aligned
 
 FOLDER = "queue"
 PART = Part("scripts/bench queue --write")
-BULLMQ = "6.9.0"
-RECIPE_COMMIT = "7706ab1"  # 0.7.0, the last release whose manual has the recipe
+BULLMQ = "6.9.14"
 OURS = "distrikv"
 WORKERS = (1, 20, 200)
 USUAL_WORKERS, MOST_WORKERS = WORKERS[1:]
 WORKER_OBJECTS = (1, 4, 20)  # of BullMQ, among which the workers are divided
+FINALISTS = 2  # of the forms of BullMQ, after a trial of all
+PROCESSES = 4  # that compete
+LARGE_BYTES = 100 << 10
 JOBS_PER_BATCH = 1000
 WARM_UP_ROUNDS = 10  # for the JIT compiler, which needs over 10,000 jobs
 IDLE_STRETCH = 7  # of a round. By default it then lasts as long as the takes of 200 waiting workers
-ROWS = ["rate", "pickup", "add", "long", "idle", "claims", "recipe"]
+GROUPS = {group: [f"{group}-{workers}" for workers in WORKERS] for group in ("rate", "pickup")}
+ROWS = [*GROUPS["rate"], *GROUPS["pickup"], "add", "python", "go", "processes", "large", "long", "idle", "copies", "claims"]
 
 Form = Callable[[float], Figures]  # measures for that many seconds
 
@@ -62,8 +67,49 @@ def add_jobs(node: Node, queue: str, count: int, **fields: str) -> None:
                 raise Failed(f"could not add jobs: {results[:200].decode()}")
 
 
-def form_of(application: Application, work: str, queue: str, workers: int, objects: int = 1) -> Form:
-    return partial(application.ask, work, queue, workers, objects)
+@dataclass(frozen=True)
+class Setup:
+    """Of BullMQ."""
+    objects: int = 1
+    pipelines: bool = False
+
+    def __str__(self) -> str:
+        return "BullMQ" + f", {self.objects} Workers" * (self.objects > 1) + ", auto-pipelining" * self.pipelines
+
+
+def setups(most_objects: int) -> list[Setup]:
+    return [Setup(objects, pipelines) for objects in WORKER_OBJECTS if objects <= most_objects for pipelines in (False, True)]
+
+
+def form_of(application: Application, work: str, queue: str, workers: int, setup: Setup | None = None, job_bytes: int = VALUE_BYTES) -> Form:
+    """Each setup has a queue of its own."""
+    words = (f"{queue}-{setup.objects}-{setup.pipelines:d}", workers, job_bytes, setup.objects, int(setup.pipelines)) if setup else (queue, workers, job_bytes, 1, 0)
+    return partial(application.ask, work, *words)
+
+
+@dataclass
+class Competition:
+    """A Form: several processes drain one queue."""
+    processes: Sequence[Application]
+    setup: Setup | None = None
+    last_rate: float = 1000
+
+    def __call__(self, seconds: float) -> Figures:
+        def ask(process: Application, step: str, jobs: int = 0) -> Figures:
+            return form_of(process, step, "processes", USUAL_WORKERS, self.setup)(jobs)
+
+        untimed = 2 * USUAL_WORKERS * len(self.processes)
+        timed = max(untimed, round(self.last_rate * seconds))
+        ask(self.processes[0], "fill", untimed + timed)
+        for process in self.processes:
+            ask(process, "start")
+        ask(self.processes[0], "awaitEmpty")
+        ended = [ask(process, "stop") for process in self.processes]
+        times = sorted(time_ms for one in ended for time_ms in one["times_ms"])
+        if not len(times) == len({job for one in ended for job in one["ids"]}) == untimed + timed:
+            raise Failed(f"a job was lost or ran twice: {len(times)} runs of {untimed + timed} jobs")
+        self.last_rate = 1000 * timed / (times[-1] - times[untimed - 1])
+        return {RATE: self.last_rate, "least_share": min(len(one["ids"]) for one in ended) / len(times)}
 
 
 def with_claims(nodes: Sequence[Node], form: Form, seconds: float) -> Figures:
@@ -78,44 +124,120 @@ def with_claims(nodes: Sequence[Node], form: Form, seconds: float) -> Figures:
 
 @dataclass
 class Bench:
+    """Each server and application starts with the first row that needs it."""
     options: argparse.Namespace
     folder: Path
+    store: type[Redis]
     program: list[str]  # jobs.mjs
+    versions: list[str] = field(default_factory=list)  # of what some rows need
+    running: ExitStack = field(default_factory=ExitStack)
 
     def application(self, nodes: Sequence[Node]) -> Application:
         return Application([*self.program, OURS, ",".join(map(address_of, nodes))])
 
-    def warm_up(self, application: Application) -> None:
-        for _ in range(WARM_UP_ROUNDS):
-            form_of(application, "drain", "warm-up", USUAL_WORKERS)(self.options.seconds)
+    def bullmq_application(self, peer: Redis) -> Application:
+        return Application([*self.program, "bullmq", f"{HOST}:{peer.port}"])
 
-    def compare(self, title: str, figure: str, forms: dict[str, Form]) -> dict[str, Figures]:
-        """The forms take turns, after a round that tells each how many jobs it needs."""
-        def measured(form: Form) -> Figures:
+    def python_application(self, form: str, endpoints: str) -> Application:
+        command, versions = prepare_python(form, "jobs.py")
+        self.versions.append(versions)
+        return Application([*command, endpoints, str(USUAL_WORKERS)])
+
+    def warm_up(self, form: Form) -> None:
+        for _ in range(WARM_UP_ROUNDS):
+            form(self.options.seconds)
+
+    def warmed(self, application: Application) -> Application:
+        self.warm_up(form_of(application, "drain", "warm-up", USUAL_WORKERS))
+        return application
+
+    @cached_property
+    def node(self) -> Ours:
+        return self.running.enter_context(Ours(self.folder / "ours", self.options.programs))
+
+    @cached_property
+    def peer(self) -> Redis:
+        return self.running.enter_context(self.store(self.folder / "peer", self.options.programs))
+
+    @cached_property
+    def ours(self) -> Application:
+        return self.warmed(self.running.enter_context(self.application([self.node])))
+
+    @cached_property
+    def bullmq(self) -> Application:
+        return self.warmed(self.running.enter_context(self.bullmq_application(self.peer)))
+
+    def measured(self, form: Form) -> Figures:
+        def once() -> Figures:
             others = watch_others()
             return form(self.options.seconds) | {"others_share": sum(others())}
 
-        for form in forms.values():
+        return undisturbed(once)
+
+    def compare(self, title: str, figure: str, forms: dict[str, Form], rivals: dict[str, Form] | None = None) -> dict[str, Figures]:
+        """The forms take turns, after a round that tells each how many jobs it needs. Only the fastest `rivals` of a trial join them."""
+        rivals = rivals or {}
+        for form in (forms | rivals).values():
             form(self.options.seconds)
+        trial = {name: self.measured(form)[RATE] if len(rivals) > FINALISTS else 0 for name, form in rivals.items()}
+        forms = forms | {name: rivals[name] for name in sorted(trial, key=trial.__getitem__)[-FINALISTS:]}
         rounds: dict[str, list[Figures]] = {name: [] for name in forms}
         for label, name in turns(forms, self.options.rounds):
-            rounds[name].append(undisturbed(partial(measured, forms[name])))
+            rounds[name].append(self.measured(forms[name]))
             say(f"{label} {title}, {name}: {number_text(rounds[name][-1][figure])}")
         return {name: summarize(each) for name, each in rounds.items()}
 
-    def beside_bullmq(self, name: str, ours: Application, bullmq: Application) -> Iterator[Figures]:
-        work, figure, best, title = {"rate": ("drain", RATE, max, "Jobs/s, {}"), "pickup": ("pickup", "p50_ms", min, "Time to pick-up, {}, ms"),
-                                     "add": ("add", RATE, max, f"Adds/s, {USUAL_WORKERS} callers")}[name]
-        for workers in [USUAL_WORKERS] if name == "add" else WORKERS:
-            row = f"{name}-{workers}"
-            counts = [count for count in WORKER_OBJECTS if count == 1 or (count <= workers and name == "rate")]
-            peers = {f"BullMQ, {count} Workers" if count > 1 else "BullMQ": form_of(bullmq, work, f"{row}-{count}", workers, count)
-                     for count in counts}
-            found = self.compare(row, figure, {OURS: form_of(ours, work, row, workers)} | peers)
-            form = best(peers, key=lambda one: found[one][figure])
-            yield row_of(row, title.format(workers_text(workers)), figure, found[OURS], found[form], form)
+    def beside_best(self, row: str, title: str, ours: Form, rivals: dict[str, Form]) -> Figures:
+        found = self.compare(row, RATE, {OURS: ours}, rivals)
+        best = max(found.keys() - {OURS}, key=lambda name: found[name][RATE])
+        return row_of(row, title, RATE, found[OURS], found[best], best)
 
-    def long_queues(self, node: Ours, ours: Application) -> Iterator[Figures]:
+    def drains(self, row: str, title: str, ours: Application, bullmq: Application, workers: int, job_bytes: int = VALUE_BYTES) -> Figures:
+        return self.beside_best(row, title, form_of(ours, "drain", row, workers, None, job_bytes),
+                                {str(setup): form_of(bullmq, "drain", row, workers, setup, job_bytes) for setup in setups(workers)})
+
+    def rate(self, workers: int) -> Iterator[Figures]:
+        yield self.drains(f"rate-{workers}", f"Jobs/s, {workers_text(workers)}", self.ours, self.bullmq, workers)
+
+    def large(self) -> Iterator[Figures]:
+        yield self.drains("large", f"Jobs/s, {USUAL_WORKERS} workers, jobs of {LARGE_BYTES >> 10} KiB", self.ours, self.bullmq, USUAL_WORKERS, LARGE_BYTES)
+
+    def pickup(self, workers: int) -> Iterator[Figures]:
+        row = f"pickup-{workers}"
+        found = self.compare(row, "p50_ms", {OURS: form_of(self.ours, "pickup", row, workers), "BullMQ": form_of(self.bullmq, "pickup", row, workers)})
+        yield row_of(row, f"Time to pick-up, {workers_text(workers)}, ms", "p50_ms", found[OURS], found["BullMQ"], "BullMQ")
+
+    def add(self) -> Iterator[Figures]:
+        row = f"add-{USUAL_WORKERS}"
+        ours = form_of(self.ours, "add", row, USUAL_WORKERS)
+        rivals = {str(setup): form_of(self.bullmq, "add", row, USUAL_WORKERS, setup) for setup in setups(1)}
+        for form in ours, *rivals.values():
+            form(WARM_UP_ROUNDS * self.options.seconds / 4)
+        yield self.beside_best(row, f"Adds/s, {USUAL_WORKERS} callers", ours, rivals)
+
+    def python(self) -> Iterator[Figures]:
+        with self.python_application(OURS, self.node.endpoint) as ours, self.python_application("blmove", f"{HOST}:{self.peer.port}") as loop:
+            yield self.beside_best("python", f"Jobs/s, {USUAL_WORKERS} workers in Python", ours.ask, {"BLMOVE on redis-py": loop.ask})
+
+    def go(self) -> Iterator[Figures]:
+        (self.folder / "go").mkdir()
+        command, version = prepare_go(self.folder / "go", "jobs")
+        self.versions.append(version)
+        with Application([*command, address_of(self.node), str(USUAL_WORKERS)]) as ours:
+            yield self.beside_best("go", f"Jobs/s, {USUAL_WORKERS} workers in Go", ours.ask,
+                                   {"distri-kv in Node": form_of(self.ours, "drain", "beside-go", USUAL_WORKERS)})
+
+    def processes(self) -> Iterator[Figures]:
+        with ExitStack() as running:
+            ours = Competition([running.enter_context(self.application([self.node])) for _ in range(PROCESSES)])
+            theirs = [running.enter_context(self.bullmq_application(self.peer)) for _ in range(PROCESSES)]
+            self.warm_up(ours)
+            self.warm_up(Competition(theirs))
+            yield self.beside_best("processes", f"Jobs/s, {PROCESSES} processes with {USUAL_WORKERS} workers each", ours,
+                                   {str(setup): Competition(theirs, setup) for setup in setups(1)})
+
+    def long_queues(self) -> Iterator[Figures]:
+        node, ours = self.node, self.ours
         backlog, delayed = self.options.keys, self.options.keys // 10
         add_jobs(node, "delayed", delayed, delay="1d")
         add_jobs(node, "backlog", backlog)
@@ -125,22 +247,17 @@ class Bench:
         for queue, title in ("delayed", f"{delayed:,} delayed jobs"), ("backlog", f"a backlog of {backlog:,}"):
             yield row_of(queue, f"Jobs/s, {USUAL_WORKERS} workers, {title}", RATE, found[queue], found["short"], "A short queue")
 
-    def recipe(self, cluster: OurCluster) -> Iterator[Figures]:
-        page = run(["git", "-C", str(GATEWAY), "show", f"{RECIPE_COMMIT}:gateway/docs/recipes.md"])
-        file = self.folder / "recipe.py"
-        file.write_text(page.partition("## A job queue")[2].partition("```python")[2].partition("```")[0])
-
-        def application(form: str) -> Application:
-            return Application(["env", f"PYTHONPATH={GATEWAY / 'python'}", sys.executable, "-B", str(APPLICATIONS / "jobs.py"), form,
-                                cluster.endpoints(), str(USUAL_WORKERS)])
-
-        with application(OURS) as python, application(str(file)) as recipe, self.application(list(cluster.nodes.values())) as node:
-            self.warm_up(node)
-            loops: dict[str, Form] = {"Python": python.ask, "Node": form_of(node, "drain", "node", USUAL_WORKERS)}
-            found = self.compare("recipe", RATE, loops | {"recipe": recipe.ask})
-        for name in loops:
-            yield row_of(f"recipe-{name.lower()}", f"Three nodes: jobs/s, {USUAL_WORKERS} workers in {name}", RATE, found[name], found["recipe"],
-                         "The former recipe, in Python")
+    def copies(self, cluster: OurCluster) -> Iterator[Figures]:
+        peers = ReplicatedRedis(self.store, self.folder / "replicated", self.options.programs)
+        with ExitStack() as running:
+            for server in peers.servers:
+                running.callback(server.stop)
+            peers.start()
+            peers.await_replicas(READY_SECONDS)
+            ours = self.warmed(running.enter_context(self.application(list(cluster.nodes.values()))))
+            bullmq = self.warmed(running.enter_context(self.bullmq_application(peers.primary)))
+            row = self.drains("copies", f"Three nodes: jobs/s, {USUAL_WORKERS} workers", ours, bullmq, USUAL_WORKERS)
+        yield row | {"other_name": f"{row['other_name']}, two replicas that it does not wait for"}
 
     def claims(self, cluster: OurCluster) -> Iterator[Figures]:
         nodes = list(cluster.nodes.values())
@@ -166,22 +283,16 @@ class Bench:
             wait(0)  # fails if a worker has
         yield row_of("idle", f"Three nodes: CPU with {MOST_WORKERS} idle workers, % of a core", "cpu_percent", waiting, without, "No workers")
 
-    def on_one_node(self, store: type[Redis]) -> Iterator[Figures]:
-        only, programs = self.options.only, self.options.programs
-        if not {"rate", "pickup", "add", "long"} & set(only):
-            return
-        with (Ours(self.folder / "ours", programs) as node, store(self.folder / "peer", programs) as peer,
-              self.application([node]) as ours, Application([*self.program, "bullmq", f"{HOST}:{peer.port}"]) as bullmq):
-            for application in ours, bullmq:
-                self.warm_up(application)
-                form_of(application, "add", "unworked", USUAL_WORKERS)(WARM_UP_ROUNDS * self.options.seconds / 2)
-            for name in "rate", "pickup", "add":
-                yield from self.beside_bullmq(name, ours, bullmq) if name in only else ()
-            yield from self.long_queues(node, ours) if "long" in only else ()
+    def on_one_node(self) -> Iterator[Figures]:
+        every = {f"{rows.__name__}-{workers}": partial(rows, workers) for rows in (self.rate, self.pickup) for workers in WORKERS}
+        every |= {rows.__name__: partial(rows) for rows in (self.add, self.python, self.go, self.processes, self.large)}
+        with self.running:
+            for name, rows in (every | {"long": partial(self.long_queues)}).items():
+                yield from rows() if name in self.options.only else ()
 
     def on_three_nodes(self) -> Iterator[Figures]:
         """The idle row comes first, because the others leave work for a checkpoint."""
-        if chosen := [rows for rows in (self.idle, self.claims, self.recipe) if rows.__name__ in self.options.only]:
+        if chosen := [rows for rows in (self.idle, self.copies, self.claims) if rows.__name__ in self.options.only]:
             with OurCluster(self.folder / "cluster", self.options.programs) as cluster:
                 for rows in chosen:
                     yield from rows(cluster)
@@ -193,9 +304,11 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
     (folder / "node").mkdir(parents=True)
     program, versions = prepare_node(folder / "node", "jobs.mjs", f"bullmq@{BULLMQ}")
     versions = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}, {store.__name__} {version_of(store.name)}, BullMQ {BULLMQ}, {versions}"
-    bench = Bench(options, folder, program)
+    bench = Bench(options, folder, store, program)
+    rows = [*bench.on_one_node(), *bench.on_three_nodes()]
+    versions = ", ".join(dict.fromkeys([versions, *bench.versions]))
     report = {"bench": "queue", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
-              "machine": machine(), "versions": versions, "rows": [*bench.on_one_node(store), *bench.on_three_nodes()]}
+              "machine": machine(), "versions": versions, "rows": rows}
     if options.write:
         PART.write(options.write, markdown(lines(report)), conditions(report, versions, (row["ours"] for row in report["rows"])))
     return report
@@ -217,9 +330,10 @@ def table(report: Figures) -> str:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench queue", arguments, rounds=(3, 1), seconds=(0.7, 0.05))
     parser.add_argument("--keys", type=positive(int), default=5000 if is_quick(arguments) else 1_000_000, help="jobs in the backlog")
-    add_only(parser, ROWS, ROWS)
+    add_only(parser, [*GROUPS, *ROWS], ROWS)
     add_write(parser)
     options = parser.parse_args(arguments)
+    options.only = [row for name in options.only for row in GROUPS.get(name, [name])]
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir / FOLDER), table)
 
 

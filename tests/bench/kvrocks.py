@@ -16,17 +16,15 @@ from pathlib import Path
 from contest import OURS, compared, fastest
 from engine_servers import Kvrocks, Work, version_of
 from idle import undisturbed
-from kvrocks_stores import MEMORY_MIB, KvrocksStore, OurStore, Records
+from kvrocks_stores import KvrocksStore, OurStore, Records
 from large_node import VALUE_BYTES
 from large_peers import kept_in_memory
 from orders import JSON_RECORDS, QUICK_JSON_RECORDS, json_records
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, number_text, ratio_text, spread_text, turns
 from servers import Failed, machine, measure_command, run
 from session import add_only, conduct, is_quick, parser_of, positive, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
-PART = Part("scripts/bench kvrocks --write")
 PEER, DISK_ROW = "kvrocks", "json"
 SYSTEMS = {OURS: "distri-kv", PEER: "Kvrocks"}
 KEYS, QUICK_KEYS = 4_000_000, 5_000
@@ -147,7 +145,6 @@ def measure_disk(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     if not Kvrocks.is_installed():
         raise Failed("kvrocks is not on PATH; conda-forge has it")
     report = {"bench": "kvrocks", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
@@ -155,11 +152,6 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
               "versions": {OURS: version_of(str(options.programs / "distrikvd")), PEER: version_of(Kvrocks.name)},
               "rows": [row for size in (VALUE_BYTES, LARGE_BYTES) for row in measure_rates(size, options, run_dir)],
               DISK_ROW: measure_disk(options, run_dir) if DISK_ROW in options.only else None}
-    if options.write:
-        versions = ", ".join(f"{SYSTEMS[system]} {version}" for system, version in report["versions"].items())
-        subject = f"{versions}; {options.keys:,} values of {VALUE_BYTES:,} bytes, {MEMORY_MIB} MiB of memory"
-        summaries = (fastest(system) for row in report["rows"] for system in row["systems"].values())
-        PART.write(options.write, markdown(result_lines(report)), conditions(report, subject, summaries))
     return report
 
 
@@ -188,10 +180,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--keys", type=positive(int), default=QUICK_KEYS if is_quick(arguments) else KEYS, help="number of keys")
     names = [*ROWS, DISK_ROW]
     add_only(parser, names, names)
-    add_write(parser)
     options = parser.parse_args(arguments)
-    if options.write and options.only != names:
-        parser.error("--write cannot be combined with --only")
     return conduct(options, tuple(SYSTEMS), lambda run_dir: measure(options, run_dir), table)
 
 

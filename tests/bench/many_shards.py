@@ -12,9 +12,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from engine_servers import APIS, HTTP, ZEROMQ, OurCluster, Ours, Work, our_commands, version_of
+from engine_servers import APIS, HTTP, ZEROMQ, OurCluster, Ours, Work, our_commands
 from idle import undisturbed
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, number_text, ratio, ratio_text, summarize, turns
 from servers import Load, Meter, Node, machine, measure_command
 from session import add_baseline, add_keys, add_only, conduct, parser_of, say
@@ -22,7 +21,6 @@ from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines, with_threads
 
 FOLDER = "many-shards"
-PART = Part("scripts/bench many-shards --write")
 CURRENT, BASELINE = "this build", "baseline"
 ONE = "1 shard"
 # By the number of nodes.
@@ -112,15 +110,9 @@ def sizes_of(row: Figures) -> Figures:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     rows = [row for nodes in GROUPS for row in measure_group(nodes, options, run_dir / FOLDER)]
     report = {"bench": "many-shards", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "rows": rows}
-    if options.write:
-        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
-        # Only ratios: the page has rates from scripts/race.
-        PART.write(options.write, *map(markdown, ratio_tables(rows)),
-                   conditions(report, subject, (summary for row in rows for summary in sizes_of(row).values())))
     return report
 
 
@@ -152,7 +144,6 @@ def main(arguments: list[str]) -> int:
     add_keys(parser, arguments)
     add_only(parser, list(ROWS), list(ROWS))
     add_baseline(parser)
-    add_write(parser)
     options = parser.parse_args(arguments)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 

@@ -7,7 +7,8 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-from clients import APPLICATIONS, GATEWAY, KEYS, RECORDS, Application, distrikv
+from client_loads import Calls
+from clients import APPLICATIONS, GATEWAY, Application, open_store
 from engine_servers import Ours
 from page import warning
 from rounds import SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, summarize, turns
@@ -19,6 +20,7 @@ FOLDER = "python-get"
 RELEASES = {"0.8.0": "7fdb8f0"}
 REFERENCE = "0.8.0"
 WARM_UP_S = 0.2
+GETS = Calls("small", "get", callers=1)
 CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=/dev/null")
 
 
@@ -31,16 +33,16 @@ def unpack(commit: str, folder: Path) -> Path:
 
 def application(library: Path, node: Ours, wrapper: tuple[str, ...] = ()) -> Application:
     return Application(["env", f"PYTHONPATH={library}", *wrapper, sys.executable, "-B", str(APPLICATIONS / "calls.py"),
-                        "python", "distrikv", "get", node.endpoint, str(KEYS)], node)
+                        "python", "distrikv", node.endpoint])
 
 
 def count_instructions(library: Path, node: Ours, seconds: float) -> int:
     """Of one get, in all threads. Other load on the machine hardly changes it."""
     with application(library, node, CALLGRIND) as counted:
-        counted.measure(seconds)
+        counted.measure(GETS, seconds)
         control = ["vgdb", f"--pid={counted.process.pid}", "instrumentation"]
         run([*control, "on"])
-        calls = counted.measure(seconds)["calls"]
+        calls = counted.measure(GETS, seconds)["calls"]
         run([*control, "off"])
         _, log = counted.process.communicate()
     if not (collected := re.search(r"Collected : (\d+)", log)):
@@ -54,13 +56,12 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
     libraries = {name: unpack(commit, folder / name) for name, commit in RELEASES.items()} | {"this checkout": GATEWAY / "python"}
     rounds: dict[str, list[Figures]] = {name: [] for name in libraries}
     with Ours(folder / "node", options.programs) as node, ExitStack() as running:
-        with distrikv.Client(node.endpoint, timeout=60) as client:
-            client.put_many(RECORDS)
+        GETS.prepare(open_store([node], running))
         applications = {name: running.enter_context(application(library, node)) for name, library in libraries.items()}
         for one in applications.values():
-            one.measure(WARM_UP_S)
+            one.measure(GETS, WARM_UP_S)
         for label, name in turns(libraries, options.rounds):
-            rounds[name].append(applications[name].measure(options.seconds))
+            rounds[name].append(applications[name].measure(GETS, options.seconds))
             say(f"{label} {name}: {rounds[name][-1]['cpu_us']:,.1f} µs of CPU")
         say("counting instructions")
         rows = {name: summarize(rounds[name]) | {"instructions": count_instructions(library, node, 2 * options.seconds)}

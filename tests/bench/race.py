@@ -60,7 +60,7 @@ def layout_rows(options: argparse.Namespace, redis: str, orders: Path) -> list[R
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    for part in (race_layout.PART, *(() if options.only else report.PARTS)):
+    for part in (race_layout.PART, *(() if options.only else (report.PART,))):
         part.check(options.write)
     raise_file_limit()  # for 256 clients
     redis = "valkey" if Valkey.is_installed() else "redis"

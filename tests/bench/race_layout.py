@@ -146,4 +146,5 @@ def details(race: Figures) -> str:
 
 def write(race: Figures, root: Path) -> None:
     report = own_report(race)
-    PART.write(root, *map(page.markdown, tables(report)), conditions(report))
+    rates, _ = tables(report)
+    PART.write(root, page.markdown(rates), conditions(report))

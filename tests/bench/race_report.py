@@ -18,7 +18,7 @@ CLUSTER, REPLICATED, DEFAULT, SLOW = "cluster", "replicated", "default", "slow"
 GROUPS = {REPLICATED: "On three disks", "set": "Durable SET", "get": "GET", SESSIONS: "Sessions", CLUSTER: "Three nodes, durable SET",
           DEFAULT: "This disk", SLOW: f"{DELAY_MS} ms more per sync"}
 PICTURE = "tests/bench/race.svg"
-PARTS = RATES_PART, THREADS_PART = page.Part("scripts/race --write"), page.Part("scripts/race --write: threads")
+PART = page.Part("scripts/race --write")
 BATCH_FORMS = ("pipeline", "MSET", "MGET", "Txn")
 
 Lines = list[tuple[str, ...]]
@@ -201,7 +201,5 @@ def picture(report: Figures) -> str:
 
 def write(report: Figures, root: Path) -> None:
     """Replaces the page's tables and the picture in the source tree."""
-    RATES_PART.write(root, page.markdown(rate_lines(report)), page.markdown(ratio_lines(report)),
-                     page.markdown(lone_write_lines(report)), page.markdown(latency_lines(report)), conditions(report))
-    THREADS_PART.write(root, page.markdown(cpu_lines(report)))
+    PART.write(root, page.markdown(rate_lines(report)), page.markdown(latency_lines(report)), conditions(report))
     (root / PICTURE).write_text(picture(report), encoding="utf-8")

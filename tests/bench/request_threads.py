@@ -13,9 +13,7 @@ from pathlib import Path
 
 from counted_clients import BATCH, CLIENTS, BatchClients, HttpClients
 from counted_node import SAMPLES, CountedNode
-from engine_servers import version_of
 from idle import undisturbed
-from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from secure import Open, Secure
 from servers import Failed, Load, Meter, machine
@@ -24,7 +22,6 @@ from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import with_threads
 
 FOLDER = "threads"
-PART = Part("scripts/bench threads --write")
 GET, PUT, HTTPS, ZEROMQ, JSON = "HTTP GET", "HTTP PUT", "HTTPS GET", "ZeroMQ batches", "JSON batches"
 LOADS = {GET: ("http", "--gets"), PUT: ("http",), HTTPS: ("http", "--gets"),
          ZEROMQ: ("load", "--gets", "--batch", BATCH, "--separate"), JSON: ("http", "--gets", "--batch", BATCH)}
@@ -85,7 +82,6 @@ def count_instructions(programs: Path, threads: int, options: argparse.Namespace
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     if shutil.which("valgrind") is None:
         raise Failed("valgrind is missing: scripts/install-dependencies --bench installs it")
     threads, racing = options.threads or DEFAULT_THREADS, options.threads or SMALL_THREADS
@@ -97,15 +93,10 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     report = {"bench": "threads", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "threads": threads, "throughput_threads": racing, "loads": loads, "instructions": instructions,
               "throughput": {title: ratio(loads[title][racing], loads[title][1]) for title in raced}}
-    if options.write:
-        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {shards_of(options)} shards, {options.keys:,} keys"
-        PART.write(options.write, markdown(result_lines(report, with_baseline=False)),
-                   conditions(report, subject, (summary for each in loads.values() for summary in each.values())))
     return report
 
 
-def result_lines(report: Figures, with_baseline: bool = True) -> list[tuple[str, ...]]:
-    """The manual describes one version, so its table has no baseline."""
+def result_lines(report: Figures) -> list[tuple[str, ...]]:
     threads, instructions = report["threads"], report["instructions"]
 
     def relative(build: str, reference: str) -> dict[str, str]:
@@ -116,7 +107,7 @@ def result_lines(report: Figures, with_baseline: bool = True) -> list[tuple[str,
             f"{threads} threads: instructions per request, relative to one thread": relative("many", "one"),
             f"{report['throughput_threads']} threads: throughput, relative to one thread":
             {title: ratio_text(found) for title, found in report["throughput"].items()}}
-    if with_baseline and "baseline" in instructions:
+    if "baseline" in instructions:
         rows["1 thread: instructions per request, relative to the baseline"] = relative("one", "baseline")
     return [("", *LOADS), *((row, *(cells.get(title, "") for title in LOADS)) for row, cells in rows.items())]
 
@@ -135,7 +126,6 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--keys", type=positive(int), default=2_000 if is_quick(arguments) else 200_000, help="number of keys")
     parser.add_argument("--threads", type=int, help="threads in all rows, for a machine with about twice as many cores")
     add_baseline(parser)
-    add_write(parser)
     options = parser.parse_args(arguments)
     if options.threads is not None and not 2 <= options.threads <= 64:
         parser.error("--threads: must be a number from 2 to 64")

@@ -21,14 +21,13 @@ from cluster import NAMES, THREE_COPIES
 from engine_servers import version_of
 from nodes import Cluster, eventually
 from idle import undisturbed, watch_others
-from page import Part, add_write, conditions, markdown
+from page import conditions
 from rounds import Figures, number_text, range_text, turns
 from servers import Failed, Load, machine, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import aligned
 
 FOLDER = "shared"
-PART = Part("scripts/bench shared --write")
 LONGEST_TURN = "distrikv_longest_turn_cpu_seconds"
 KEYS, QUICK_SHRINK = 100_000, 16
 OVERLOAD, SATURATED, REST_S = 10, 0.9, 2
@@ -178,7 +177,6 @@ def measure_with_others(name: str, folder: Path, options: argparse.Namespace) ->
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     raise_file_limit()
     rows: dict[str, list[Figures]] = {name: [] for name in options.only}
     for label, name in turns(rows, options.rounds):
@@ -188,8 +186,6 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     report = {"bench": "shared", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds, "machine": machine(),
               "rows": {name: rounds[0] for name, rounds in rows.items()}, "all_rounds": rows,
               "version": version_of(str(options.programs / "distrikvd"))}
-    if options.write:
-        PART.write(options.write, *map(markdown, tables(rows)), conditions_of(report))
     return report
 
 
@@ -230,7 +226,6 @@ def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench shared", arguments, rounds=(1, 1), seconds=(6, 1.5))
     names = [*OVERLOADS, *FLOODS, *worst_requests.ROWS]
     add_only(parser, names, names)
-    add_write(parser)
     options = parser.parse_args(arguments)
     options.shrink = QUICK_SHRINK if options.quick else 1
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)

@@ -18,7 +18,6 @@ from idle import undisturbed
 from kvrocks_stores import KvrocksStore, Records
 from large_peers import kept_in_memory
 from orders import JSON_RECORDS, ORDERS_FOLDER, QUICK_JSON_RECORDS, json_records, write_orders
-from page import Part, add_write, conditions, markdown
 from race_latency import LEAST_WRITES_BETWEEN, WRITES_PER_SECOND, across_checkpoints
 from rounds import RATE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
 from servers import Failed, Server, machine, measure_command, run
@@ -26,7 +25,6 @@ from session import add_baseline, add_keys, add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from values_node import BATCH, Build, ValuesNode, load_command
 
-PART = Part("scripts/bench values --write")
 SYSTEMS = CURRENT, BASELINE, COMPRESSED, PLAIN, VALKEY, KVROCKS = "distri-kv", "baseline", "compressed", "uncompressed", "Valkey", "Kvrocks"
 CALLERS, PUT_BATCH = 32, 2_000
 LARGE_CALLERS, LARGE_KEYS = 8, 100
@@ -223,7 +221,6 @@ class Comparisons:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    PART.check(options.write)
     comparisons = Comparisons(options, run_dir)
     versions = {system: version_of(str(build.programs / "distrikvd")) for system, build in comparisons.builds.items()}
     for system, peer in (VALKEY, Valkey), (KVROCKS, Kvrocks):
@@ -234,9 +231,6 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     names = options.only or [name for name, row in ROWS.items() if options.baseline or not row.needs_baseline]
     report = {"bench": "values", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "keys": options.keys, "machine": machine(), "versions": versions, "rows": comparisons.measure(names)}
-    if options.write:
-        subject = ", ".join(f"{system} {version}" for system, version in versions.items()) + f"; {options.keys:,} keys"
-        PART.write(options.write, markdown(result_lines(report)), conditions(report, subject, loads_of(report).values()))
     return report
 
 
@@ -265,10 +259,7 @@ def main(arguments: list[str]) -> int:
     add_keys(parser, arguments)
     add_only(parser, list(ROWS), [])
     add_baseline(parser)
-    add_write(parser)
     options = parser.parse_args(arguments)
-    if options.write and (options.only or not options.baseline):
-        parser.error("--write needs --baseline, and cannot be combined with --only")
     for name in options.only:
         if ROWS[name].needs_baseline and not options.baseline:
             parser.error(f"the row {name} needs --baseline")

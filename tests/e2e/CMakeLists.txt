@@ -23,4 +23,4 @@ target_compile_options(conformance_driver PRIVATE ${plain_options})
 add_dependencies(e2e_test distrikvd distrikv distrikv-load conformance_driver)
 
 dkv_test(bench_test LABEL bench TIMEOUT 400 SOURCES bench_test.cpp race_test.cpp USES dkv_e2e)
-add_dependencies(bench_test distrikvd distrikv distrikv-load distrikv-bench distrikv-operations http_floor backup_day)
+add_dependencies(bench_test distrikvd distrikv distrikv-load distrikv-bench distrikv-operations distrikv-calls http_floor backup_day)

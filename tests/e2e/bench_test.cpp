@@ -132,11 +132,16 @@ TEST_F(Bench, ClientsComparesEachCallWithItsPeer) {
   const Finished done = quick({"bench", "clients"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
-  ASSERT_EQ(rows.size(), 13U);
+  ASSERT_EQ(rows.size(), 55U);  // five libraries; seven calls with small values, and four with large ones
   for (const Json& row : rows) {
-    expect_ratio(row["cpu_ratio"], row["ours"], row["peer"], "cpu_us");
-    expect_ratio(row["latency_ratio"], row["ours"], row["peer"], "p50_us");
+    EXPECT_EQ(keys_of(row["ratios"]), (Names{"one-node", "three-nodes"}));
+    EXPECT_EQ(row["best"].size(), row["library"] == "cpp" || row["work"] == "scan" ? 0U : 2U) << row["title"];
+    for (const auto& [layout, ratios] : row["ratios"].items())
+      for (const auto& [figure, peer] : row["best"].items())
+        expect_ratio(ratios[figure], row["forms"][layout], row["forms"][peer.get<std::string>()],
+                     figure.c_str());
   }
+  EXPECT_NE(done.out.find("The highest CPU times"), std::string::npos) << done.out;
 }
 
 TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
@@ -399,7 +404,7 @@ TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
 TEST_F(Bench, QueueComparesWithBullMqTheRecipeAndAShortQueue) {
   const std::string written = written_by("job_queue.py", {});
   const Json rows = found()["rows"];
-  ASSERT_EQ(rows.size(), 15U);
+  ASSERT_EQ(rows.size(), 18U);
   for (const Json& row : rows) {
     const std::string figure = row.at("figure");
     if (figure == "claims_per_job")

@@ -1,69 +1,131 @@
-"""The Python application of ../clients.py: calls.py python|asyncio FORM WORK HOST:PORT KEYS"""
+"""The Python application of ../clients.py: calls.py python|asyncio FORM HOST:PORT,...
+
+The callers share our client. With redis-py, each has a client with one connection, which is faster than a pool."""
 
 import asyncio
-import itertools
+import functools
 import json
 import sys
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import distrikv
 import redis
 import redis.asyncio
 
-RUNTIME, FORM, WORK, ADDRESS, KEY_COUNT = sys.argv[1:]
-VALUE = b"v" * 100
-KEYS = [f"key:{number:012}" for number in range(int(KEY_COUNT))]
-SIZE = {"32": 32, "batch": 100}.get(WORK)
-ARGUMENTS = [KEYS[first:first + SIZE] for first in range(0, len(KEYS) - SIZE + 1, SIZE)] if SIZE else KEYS
-EXPECTED = [VALUE] * SIZE if SIZE else VALUE
+RUNTIME, FORM, ADDRESSES = sys.argv[1:]
+IS_OURS, IS_ASYNC = FORM == "distrikv", RUNTIME == "asyncio"
+MOST_CALLERS = 200
+LOCK_SECONDS = 15
 
 
-def connect(our_class: Any, peer_class: Any) -> Callable[[Any], Any]:
-    """Returns the call to measure."""
-    if FORM == "distrikv":
-        client = our_class(ADDRESS)
-        put, get_many = client.put, client.get_many
-    else:
-        host, port = ADDRESS.split(":")
-        client = peer_class(host=host, port=int(port), single_connection_client="one connection" in FORM)
-        put, get_many = client.set, client.mget
-    return {"get": client.get, "put": lambda key: put(key, VALUE) and VALUE, "batch": get_many,
-            "32": lambda keys: asyncio.gather(*map(client.get, keys))}[WORK]
+@functools.cache
+def connect(number: int) -> Any:
+    if IS_OURS:
+        return (distrikv.AsyncClient if IS_ASYNC else distrikv.Client)(ADDRESSES)
+    return (redis.asyncio.Redis if IS_ASYNC else redis.Redis).from_url(f"redis://{ADDRESSES}").client()
 
 
-def timed_arguments() -> Iterator[Any]:
-    """Yields the argument of each call, and prints the figures after each round."""
-    for line in sys.stdin:
-        cpu, times = time.process_time(), [time.perf_counter()]
-        end = times[0] + float(line)
-        for argument in itertools.cycle(ARGUMENTS):
-            yield argument
-            times.append(time.perf_counter())
-            if times[-1] >= end:
-                break
-        cpu = time.process_time() - cpu
-        spent = sorted(1e6 * (after - before) for before, after in itertools.pairwise(times))
-        print(json.dumps({"calls": len(spent), "cpu_seconds": cpu, "p50_us": spent[len(spent) // 2],
-                          "p99_us": spent[len(spent) * 99 // 100]}), flush=True)
+def add_one(transaction: Any, key: str, value: bytes) -> None:
+    if not IS_OURS:
+        transaction.multi()
+    (transaction.put if IS_OURS else transaction.set)(key, str(int(value) + 1))
 
 
-def run_blocking() -> None:
-    call = connect(distrikv.Client, redis.Redis)
-    for argument in timed_arguments():
-        if call(argument) != EXPECTED:
-            sys.exit("wrong result")
+def transact(client: Any, key: str) -> Any:
+    def blocking(transaction: Any) -> None:
+        add_one(transaction, key, transaction.get(key))
+
+    async def awaiting(transaction: Any) -> None:
+        add_one(transaction, key, await transaction.get(key))
+
+    body = awaiting if IS_ASYNC else blocking
+    return client.transact(body) if IS_OURS else client.transaction(body, key)
 
 
-async def run_async() -> None:
-    call = connect(distrikv.AsyncClient, redis.asyncio.Redis)
-    for argument in timed_arguments():
-        if await call(argument) != EXPECTED:
-            sys.exit("wrong result")
+def lock_of(client: Any, key: str) -> Any:
+    return client.lock(key, ttl=LOCK_SECONDS) if IS_OURS else client.lock(key, timeout=LOCK_SECONDS)
 
 
-if RUNTIME == "asyncio":
-    asyncio.run(run_async())
+def lock(client: Any, key: str) -> None:
+    with lock_of(client, key):
+        pass
+
+
+async def lock_async(client: Any, key: str) -> None:
+    async with lock_of(client, key):
+        pass
+
+
+def scan(client: Any, prefix: str) -> list[bytes]:
+    return [record.value for record in client.scan(prefix)]
+
+
+async def scan_async(client: Any, prefix: str) -> list[bytes]:
+    return [record.value async for record in client.scan(prefix)]
+
+
+class Round:
+    def __init__(self, line: str):
+        self.work, callers, self.prefix, count, value_bytes, seconds = line.split()
+        self.keys = [f"{self.prefix}{1000 + number}" for number in range(int(count))]
+        self.values = [key.encode().ljust(int(value_bytes), b"v") for key in self.keys]
+        self.calls = [self.call_of(connect(0 if IS_OURS else caller)) for caller in range(int(callers))]
+        self.cpu, self.start = time.process_time(), time.perf_counter()
+        self.end = self.start + float(seconds)
+
+    def call_of(self, client: Any) -> Callable[[int], Any]:
+        keys, values = self.keys, self.values
+        put, increment, get_many = (client.put, client.increment, client.get_many) if IS_OURS else (client.set, client.incr, client.mget)
+        calls: dict[str, Callable[[int], Any]] = {
+            "get": lambda at: client.get(keys[at]),
+            "put": lambda at: put(keys[at], values[at]),
+            "increment": lambda at: increment(keys[at]),
+            "batch": lambda _: get_many(keys),
+            "transaction": lambda at: transact(client, keys[at]),
+            "lock": lambda at: (lock_async if IS_ASYNC else lock)(client, keys[at]),
+            "scan": lambda _: (scan_async if IS_ASYNC else scan)(client, self.prefix)}
+        return calls[self.work]
+
+    def key_numbers(self, caller: int) -> Iterator[int]:
+        at = caller
+        while at == caller or time.perf_counter() < self.end:
+            yield at % len(self.keys)
+            at += len(self.calls)
+
+    def check(self, at: int, found: Any) -> int:
+        """Returns 1, which the caller adds up."""
+        if (self.work == "get" and found != self.values[at]) or (self.work in ("batch", "scan") and found != self.values):
+            raise ValueError("wrong result")
+        return 1
+
+    def repeat(self, caller: int) -> int:
+        return sum(self.check(at, self.calls[caller](at)) for at in self.key_numbers(caller))
+
+    async def repeat_async(self, caller: int) -> int:
+        return sum([self.check(at, await self.calls[caller](at)) for at in self.key_numbers(caller)])
+
+    def report(self, calls: int) -> None:
+        print(json.dumps({"calls": calls, "seconds": time.perf_counter() - self.start, "cpu_seconds": time.process_time() - self.cpu}),
+              flush=True)
+
+
+def run_threads() -> None:
+    with ThreadPoolExecutor(MOST_CALLERS) as threads:
+        for one in map(Round, sys.stdin):
+            others = threads.map(one.repeat, range(1, len(one.calls)))
+            one.report(one.repeat(0) + sum(others))
+
+
+async def run_tasks() -> None:
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        one = Round(line)
+        one.report(sum(await asyncio.gather(*map(one.repeat_async, range(len(one.calls))))))
+
+
+if IS_ASYNC:
+    asyncio.run(run_tasks())
 else:
-    run_blocking()
+    run_threads()

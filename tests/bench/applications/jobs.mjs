@@ -1,26 +1,30 @@
 // The Node application of ../job_queue.py: jobs.mjs distrikv|bullmq NODES
-// Each line of its input is WORK QUEUE WORKERS OBJECTS SECONDS. In BullMQ, the workers are divided among OBJECTS instances of Worker.
+// Each line of its input is WORK QUEUE WORKERS JOB_BYTES OBJECTS PIPELINES SECONDS. In BullMQ, the workers are divided among
+// OBJECTS instances of Worker, and ioredis pipelines its commands if PIPELINES is 1.
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const [system, nodes] = process.argv.slice(2);
-const JOB = "j".repeat(100);
 const JOBS_PER_BATCH = 1000;
+const BYTES_PER_BATCH = 4 << 20;
 /** Between two jobs whose pick-up is timed, so that the workers are waiting again. */
 const PAUSE_MS = 5;
+/** A process that has had no job for this long asks whether the queue is empty. */
+const QUIET_MS = 50;
 
 async function ours() {
   const { Client, op } = await import("distrikv/node");
   const client = new Client({ nodes: nodes.split(",").map((node) => `http://${node}`) });
-  return (name, workers) => {
+  return (name, workers, value) => {
     const queue = client.queue(name);
     return {
-      add: () => queue.add(JOB),
-      addMany: (count) => client.executeAtomically(Array(count).fill(op.addJob(queue, JOB))),
+      add: () => queue.add(value),
+      addMany: (count) => client.executeAtomically(Array(count).fill(op.addJob(queue, value))),
+      left: () => queue.status().then(({ ready, held }) => ready + held),
       unfinished: () => queue.status().then(({ ready, held }) => (ready > 0 ? 0 : held)), // in a backlog, a stop may cut off a slow take
       start(handle) {
         const stop = new AbortController();
-        const ended = queue.work((job) => handle(job.value, job.attempt), { concurrency: workers, signal: stop.signal, onError: fail });
+        const ended = queue.work((job) => handle(job.id, job.value, job.attempt), { concurrency: workers, signal: stop.signal, onError: fail });
         return () => (stop.abort(), ended);
       },
     };
@@ -29,16 +33,17 @@ async function ours() {
 
 async function bullmq() {
   const [{ Queue, Worker }, { Redis }] = await Promise.all([import("bullmq"), import("ioredis")]);
-  const connect = () => new Redis(`redis://${nodes}`, { maxRetriesPerRequest: null });
-  return (name, workers, objects) => {
+  return (name, workers, value, objects, enableAutoPipelining) => {
+    const connect = () => new Redis(`redis://${nodes}`, { maxRetriesPerRequest: null, enableAutoPipelining });
     const queue = new Queue(name, { connection: connect(), defaultJobOptions: { removeOnComplete: true } });
     const connections = Array.from({ length: objects }, connect);
     return {
-      add: () => queue.add("job", JOB),
-      addMany: (count) => queue.addBulk(Array(count).fill({ name: "job", data: JOB })),
+      add: () => queue.add("job", value),
+      addMany: (count) => queue.addBulk(Array(count).fill({ name: "job", data: value })),
+      left: () => queue.getJobCountByTypes("waiting", "active"),
       unfinished: () => queue.getActiveCount(),
       start(handle) {
-        const all = connections.map((connection) => new Worker(name, async (job) => handle(job.data, job.attemptsStarted),
+        const all = connections.map((connection) => new Worker(name, async (job) => handle(job.id, job.data, job.attemptsStarted),
           { connection, concurrency: workers / objects }).on("error", fail));
         return () => Promise.all(all.map((worker) => worker.close()));
       },
@@ -51,18 +56,35 @@ function fail(error) {
   process.exit(1);
 }
 
-/** Calls `handle` for each job until `until` has ended. Every job must run once, and be finished. */
+/** Calls `handle` for each job, which must run once. Returns a function that stops the workers, and gives the jobs' ids. */
+function startWorkers(queue, handle) {
+  const ids = new Set();
+  const stop = queue.start((id, value, attempt) => {
+    if (ids.has(id) || attempt !== 1 || value !== queue.value) fail(`the job ${id} ran twice, or has changed`);
+    ids.add(id);
+    handle();
+  });
+  return () => stop().then(() => ids);
+}
+
+/** Calls `handle` for each job until `until` has ended. Every job must be finished. */
 async function withWorkers(queue, handle, until) {
-  const stop = queue.start((job, attempt) => (job === JOB && attempt === 1 ? handle() : fail(`try ${attempt} of the job ${job}`)));
+  const stop = startWorkers(queue, handle);
   await until();
   await stop();
   if (await queue.unfinished()) fail("a job was not finished");
 }
 
+async function fill(queue, count) {
+  const perBatch = Math.min(JOBS_PER_BATCH, Math.floor(BYTES_PER_BATCH / queue.value.length));
+  for (let left = count; left > 0; left -= perBatch) await queue.addMany(Math.min(left, perBatch));
+  return {};
+}
+
 /** Adds as many jobs as should last for `seconds`, and then starts the workers. The jobs during their start are not timed. */
 async function drain(queue, seconds) {
   const [untimed, timed] = [2 * queue.workers, Math.max(2 * queue.workers, Math.ceil(queue.lastRate * seconds))];
-  for (let left = untimed + timed; left > 0; left -= JOBS_PER_BATCH) await queue.addMany(Math.min(left, JOBS_PER_BATCH));
+  await fill(queue, untimed + timed);
   let [handled, began, end] = [0];
   const ended = new Promise((resolve) => (end = resolve));
   await withWorkers(queue, () => {
@@ -71,6 +93,21 @@ async function drain(queue, seconds) {
   }, () => ended);
   return { ops_per_second: (queue.lastRate = (1000 * timed) / ((await ended) - began)) };
 }
+
+/** The steps of one among several processes that drain a queue together. `fill` gets a number of jobs in place of SECONDS. */
+const competing = {
+  fill,
+  start(queue) {
+    queue.times = [];
+    queue.stop = startWorkers(queue, () => queue.times.push(performance.timeOrigin + performance.now()));
+    return {};
+  },
+  async awaitEmpty(queue) {
+    for (let before = -1; before !== queue.times.length || (await queue.left()) > 0; await sleep(QUIET_MS)) before = queue.times.length;
+    return {};
+  },
+  stop: async (queue) => ({ ids: [...(await queue.stop())], times_ms: queue.times }),
+};
 
 async function add(queue, seconds) {
   const began = performance.now();
@@ -109,8 +146,10 @@ async function idle(queue, seconds) {
 const open = await { distrikv: ours, bullmq }[system]();
 const queues = {};
 for await (const line of createInterface({ input: process.stdin })) {
-  const [work, name, workers, objects, seconds] = line.split(" ");
-  queues[name] ??= { ...open(name, Number(workers), Number(objects)), workers: Number(workers), lastRate: 1000 };
-  console.log(JSON.stringify(await { drain, add, pickup: pickUp, idle }[work](queues[name], Number(seconds))));
+  const [work, name, ...numbers] = line.split(" ");
+  const [workers, bytes, objects, pipelines, seconds] = numbers.map(Number);
+  const value = "j".repeat(bytes);
+  queues[name] ??= { ...open(name, workers, value, objects, pipelines === 1), workers, value, lastRate: 1000 };
+  console.log(JSON.stringify(await { drain, add, pickup: pickUp, idle, ...competing }[work](queues[name], seconds)));
 }
 process.exit();
