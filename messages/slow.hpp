@@ -14,7 +14,7 @@
 
 namespace dkv {
 
-/// Where a request spends its time. The numbers are on the wire. gateway/docs/slow.md explains each.
+/// Where a request spends its time. The numbers are on the wire. gateway/docs/monitoring.md has them.
 enum class Stage : std::uint8_t {
   queue,
   disk_read,

@@ -19,10 +19,10 @@ def github_anchor(heading: str, separator: str) -> str:
 
 
 def navigation(contents: str) -> list[Any]:
-    """Each `##` heading of the contents page is a group. Each table row that starts with a link to a page is an entry."""
+    """Each `##` heading of the contents page is a group. Each list item that starts with a link to a page is an entry."""
     groups = []
     for section in contents.split("\n## ")[1:]:
-        if pages := re.findall(r"(?m)^\| \[([^]]+)]\(([\w-]+\.md)\)", section):
+        if pages := re.findall(r"(?m)^- \[([^]]+)]\(([\w-]+\.md)\)", section):
             groups.append({section.partition("\n")[0]: [{title: file} for title, file in pages]})
     return [{"Contents": "README.md"}, *groups]
 

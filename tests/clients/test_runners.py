@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the tests of gateway/docs/testing.md with its commands: test_runners.py [OPTION of unittest]...
+"""Runs the tests of gateway/docs/frameworks.md with its commands: test_runners.py [OPTION of unittest]...
 
 DKV_PROGRAMS names the folder of distrikv and distrikvd."""
 
@@ -19,7 +19,7 @@ from manual import Page  # noqa: E402
 from nodes import PATIENCE_S, PROGRAMS, ROOT  # noqa: E402
 from system_test import SystemTest  # noqa: E402
 
-MANUAL = Page(ROOT / "gateway/docs/testing.md")
+MANUAL = Page(ROOT / "gateway/docs/frameworks.md")
 
 
 class Runners(SystemTest):

@@ -91,10 +91,10 @@ class Recipes(unittest.TestCase):
             if not shutil.which(program, path=PATH):
                 self.skipTest(f"{program.removeprefix(f'{nodes.ROOT}/')} is not installed")
 
-    def lines(self, heading, language="sh"):
+    def lines(self, heading):
         section = MANUAL.split(f"\n## {heading}\n")[1].split("\n## ")[0]
         return "".join(body for kind, body in FENCE.findall(section)
-                       if kind == language and (self.secure or not body.startswith("# Secure cluster only")))
+                       if kind == "sh" and (self.secure or not body.startswith("# Secure cluster only")))
 
     def shell(self, *parts):
         """Returns the output of a script that must succeed. Ends what it leaves running."""
@@ -233,7 +233,7 @@ class Tools(Recipes):
 
     def test_fsspec_and_zarr(self):
         self.require(f"{CONDA}/bin/python")
-        self.write({"example.py": self.lines("fsspec and zarr", "python") + ZARR_CHANGES})
+        self.write({"example.py": Path(__file__).with_name("zarr_store.py").read_text(encoding="utf-8") + ZARR_CHANGES})
         self.shell(self.lines("fsspec and zarr"), "python example.py >printed")
         self.assertEqual(self.text_of("printed").split(), ["b'234'", "7", "35000", "0", "grid2", "grid2/line"])
 

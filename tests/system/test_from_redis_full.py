@@ -53,7 +53,7 @@ class DjangoSite(Valkey, quick.RedisTest):
             return self.succeeds(subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_S, check=False))
 
         site = str(DJANGO.with_name("python")), str(ROOT / "tests/system/applications/django_move.py")
-        plain, prefixed, custom = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("sh") if "django/" in block)
+        plain, prefixed, custom = (line for line in Page(ROOT / "gateway/docs/move-in.md").text.splitlines() if " django/" in line)
         prefix, function = {"KEY_PREFIX": "shop:prod"}, {"KEY_FUNCTION": "__main__.own_key"}
         for line, settings in (plain, {}), (prefixed, prefix), (custom, prefix | function), (custom.replace("shop%3Aprod", ""), function):
             session = run(*site, json.dumps({**settings, "BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": f"{server.url}/1"}))

@@ -101,7 +101,7 @@ class Examples(SystemTest):
         self.check_examples(DOCS / "guarantees.md")
 
     def test_testing(self) -> None:
-        self.check_examples(DOCS / "testing.md", self.cluster({"s": ["a"]}, ["a"]))
+        self.check_examples(DOCS / "frameworks.md", self.cluster({"s": ["a"]}, ["a"]))
 
     def test_operations(self) -> None:
         self.check_examples(DOCS / "operations.md")
@@ -124,15 +124,15 @@ class Examples(SystemTest):
         self.assertIn("--data", offered)
         self.assertEqual(offered - set(option.findall(Page(DOCS / "configuration.md").text)), set())
 
-    def test_help_groups_the_commands_like_the_manual(self) -> None:
+    def test_every_command_is_listed_in_the_groups_of_the_help(self) -> None:
         sections = re.findall(r"(?s)commands:\n(.*?)\n\n", subprocess.check_output([PROGRAMS / "distrikv", "--help"], text=True))
-        tables = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0].strip().split("\n\n")
-        first_cells = [" ".join(re.findall(r"(?m)^\|[^|]+", table)) for table in tables]
+        table = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0]
         self.assertEqual([re.findall(r"(?m)^  ([a-z-]+) ", section) for section in sections],
-                         [list(dict.fromkeys(re.findall(r"`([a-z-]+)[^`]*`", cells))) for cells in first_cells])
+                         [re.findall(r"`([^`]+)`", row) for row in table.strip().splitlines()[2:]])
 
     def test_every_metric_is_documented(self) -> None:
-        metrics = self.cluster({"s": ["a"]}, ["a"]).http("a", "GET", "/metrics").body.decode()
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        metrics = "".join(cluster.http("a", "GET", path).body.decode() for path in ("/metrics", "/metrics/queues"))
         self.assertEqual(set(re.findall(r"# TYPE (\w+)", metrics)),
                          set(re.findall(r"\b(?:distrikv|process)_\w+", Page(DOCS / "monitoring.md").text)))
 

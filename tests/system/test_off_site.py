@@ -21,7 +21,7 @@ LARGE_BYTES = 8 << 20
 
 
 def manual_block(text: str) -> str:
-    [block] = (block for page in ("backup.md", "site-loss.md") for block in Page(ROOT / "gateway/docs" / page).blocks("sh") if text in block)
+    [block] = (block for block in Page(ROOT / "gateway/docs/backup.md").blocks("sh") if text in block)
     return block
 
 

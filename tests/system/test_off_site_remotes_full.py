@@ -68,7 +68,7 @@ class S3(EveryStep, full.S3, quick.RemoteTest):
                 for name in (self.server_files(entry["FullPath"]) if entry["Mode"] & is_folder else [entry["FullPath"]])]
 
     def test_the_parallel_download_gets_every_file(self) -> None:
-        """It prints the figures of site-loss.md."""
+        """It prints the rate of the download in backup.md."""
         self.succeeds(self.shell(f"""mkdir many; head -c {DOWNLOADED_FILES}000 /dev/urandom | split --bytes 1000 --numeric-suffixes --suffix-length 4 - many/
             rclone copy --transfers 16 many offsite:many"""))
         [command] = (line.removesuffix(" &&") for line in base.manual_block("verify shop").splitlines() if line.startswith("rclone"))

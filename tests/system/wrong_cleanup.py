@@ -1,4 +1,4 @@
-"""A cleanup job deletes the wrong prefix while an application writes to it, and an operator follows undo.md."""
+"""A cleanup job deletes the wrong prefix while an application writes to it, and an operator follows backup.md."""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,4 @@
-"""gateway/docs/recipes.md against a running cluster, as test_live.py: the page's own code and curl lines keep what it promises."""
+"""The recipes of gateway/docs/coordination.md against a running cluster, as test_live.py: they keep what the page promises."""
 
 import contextlib
 import os
@@ -16,7 +16,7 @@ from typing import Any, Callable, List
 import distrikv
 
 NODES = os.environ.get("DISTRIKV_NODES", "")
-PAGE = (pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "recipes.md").read_text(encoding="utf-8")
+PAGE = (pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "coordination.md").read_text(encoding="utf-8")
 
 
 class Stop(Exception):
@@ -25,7 +25,7 @@ class Stop(Exception):
 
 def recipe(title: str) -> Any:
     """What the code under this heading defines."""
-    section = PAGE.split(f"\n## {title}\n")[1].split("\n## ")[0]
+    section = PAGE.split(f"## {title}\n")[1].split("\n##")[0]
     module = types.ModuleType(title)
     exec("\n".join(re.findall(r"```python\n(.*?)```", section, re.DOTALL)), module.__dict__)
     return module
@@ -70,7 +70,7 @@ class Recipes(unittest.TestCase):
             database.execute("INSERT INTO report VALUES ('', 0, 0)")
 
     def test_the_lock_has_one_holder_at_a_time(self) -> None:
-        lock = recipe("A lock")
+        lock = recipe("Fencing")
         self.new_report()
 
         def write(client: distrikv.Client) -> List[bool]:
@@ -80,7 +80,7 @@ class Recipes(unittest.TestCase):
         self.assertEqual(self.report().execute("SELECT body FROM report").fetchone(), ("x" * 12,))
 
     def test_who_has_lost_the_lock_writes_nothing(self) -> None:
-        lock = recipe("A lock")
+        lock = recipe("Fencing")
         self.new_report()
         other, others, name = self.new_client(), self.report(), self.name
 
@@ -98,7 +98,7 @@ class Recipes(unittest.TestCase):
     # ---- an election ----
 
     def test_a_leader_that_resigns_is_replaced_and_a_deposed_one_runs_again(self) -> None:
-        election = recipe("An election")
+        election = recipe("Elections")
         resigns = {name: threading.Event() for name in (b"ada", b"bob")}
 
         def run(client: distrikv.Client, name: bytes) -> None:
