@@ -84,7 +84,7 @@ class OneNode(QueueTest):
     def test_once_adds_one_job_and_a_delayed_job_waits(self):
         self.assertEqual(self.add("now", "--once", ' "order" 17'), self.add("now", "--once", ' "order" 17'))
         self.add("later", "--delay", "1 hour")
-        self.assertRegex(self.succeeds(self.run_queue("show")), r"^READY +HELD +DELAYED +DEAD +OLDEST\n1 +0 +1 +0 +\d.*s\n$")
+        self.assertRegex(self.succeeds(self.run_queue("show")), r"^READY +HELD +DELAYED +DEAD +OLDEST\n1 +0 +1 +0 +\d.*s\n\n")
         self.assertEqual(self.succeeds(self.run_queue("work", "--wait", "0", "--", "cat")), "now")
         self.assertEqual(self.counts(), EMPTY | {"delayed": 1})
 
