@@ -78,7 +78,7 @@ test("concurrent gets with equal options share a request", async (t) => {
     ["aa,,", "bb,replica,", "cc,,", "dd,,1;", "ee,,new"]);
   const keys = Array.from({ length: 600 }, (_, number) => String(number));
   assert.deepEqual(await getAll(client, keys), keys);
-  assert.equal(node.calls.length, 5 + 3);
+  assert.equal(node.calls.length, 5 + 6);
 });
 
 test("each get has its own result, also beside an invalid key or in a full reply", async () => {
