@@ -48,6 +48,13 @@ class Bench : public testing::Test {
     return done;
   }
 
+  /// Its output, after checking that it has succeeded.
+  std::string printed_by(std::vector<std::string> command) const {
+    const Finished done = quick(std::move(command));
+    EXPECT_EQ(done.code, 0) << done.out << done.err;
+    return done.out;
+  }
+
   /// Runs the quick form of a program of tests/bench with --write, on a copy of the manual's page whose
   /// generated parts are stale. Returns those that it replaced, after checking that the rest is unchanged.
   std::string written_by(const std::string& program, std::vector<std::string> options) const {

@@ -345,8 +345,7 @@ TEST_F(Bench, NodesMeasuresIdleClusters) {
 }
 
 TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
-  const std::string written =
-      written_by("many_shards.py", {"--keys", "1000", "--baseline", test::programs_folder()});
+  const std::string printed = printed_by({"bench", "many-shards", "--keys", "1000", "--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 11U);
   for (const Json& row : rows) {
@@ -357,8 +356,7 @@ TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
       expect_ratio(summary.at("ratio"), summary, row.at("1 shard"));
       expect_ratio(summary.at("baseline").at("ratio"), summary, summary.at("baseline"));
     }
-    const bool is_written = written.find("| " + row["title"].get<std::string>() + " |") != std::string::npos;
-    EXPECT_EQ(is_written, row["name"] != "copies-rate") << written;
+    EXPECT_NE(printed.find(row["title"].get<std::string>()), std::string::npos) << printed;
   }
 }
 
@@ -376,7 +374,7 @@ TEST_F(Bench, WritesComparesWithABaselineAndAControl) {
 }
 
 TEST_F(Bench, FeaturesComparesEachWithANodeThatUsesNone) {
-  const std::string written = written_by("features.py", {});
+  const std::string printed = printed_by({"bench", "features"});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 12U);
   for (const auto& [name, loads] : rows.items()) {
@@ -385,12 +383,12 @@ TEST_F(Bench, FeaturesComparesEachWithANodeThatUsesNone) {
       if (name != "none") expect_ratio(summary.at("ratio"), summary, rows["none"][load]);
     }
   }
-  EXPECT_NE(written.find("| A mass delete |"), std::string::npos) << written;
+  EXPECT_NE(printed.find("A mass delete"), std::string::npos) << printed;
 }
 
 TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
   if (run({"/bin/sh", "-c", "command -v kvrocks"}).code != 0) GTEST_SKIP() << "needs kvrocks";
-  const std::string written = written_by("kvrocks.py", {});
+  const std::string printed = printed_by({"bench", "kvrocks"});
   const auto rows = checked_rows(found());
   ASSERT_EQ(rows.size(), 7U);
   expect_forms(rows.at("cold-get-64"), "kvrocks", {"pipeline", "MGET"});
@@ -398,7 +396,7 @@ TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
   const Json disk = found()["json"];
   EXPECT_GT(disk.at("ours"), disk.at("data_bytes")) << "all records are in the store";
   EXPECT_LT(disk.at("kvrocks"), disk.at("data_bytes")) << "its compression is on";
-  EXPECT_NE(written.find("MB of JSON records"), std::string::npos) << written;
+  EXPECT_NE(printed.find("MB of JSON records"), std::string::npos) << printed;
 }
 
 TEST_F(Bench, QueueComparesWithBullMqTheRecipeAndAShortQueue) {
@@ -417,25 +415,25 @@ TEST_F(Bench, QueueComparesWithBullMqTheRecipeAndAShortQueue) {
 }
 
 TEST_F(Bench, ValuesComparesWithABaselineAndWithoutCompression) {
-  const std::string written = written_by("values.py", {"--baseline", test::programs_folder()});
-  for (const char* row : {"| HTTP batch reads of JSON", "| Three copies, 1 MB", "| Compressed JSON: disk"})
-    EXPECT_NE(written.find(row), std::string::npos) << written;
+  const std::string printed = printed_by({"bench", "values", "--baseline", test::programs_folder()});
+  for (const char* row : {"HTTP batch reads of JSON", "Three copies, 1 MB", "Compressed JSON: disk"})
+    EXPECT_NE(printed.find(row), std::string::npos) << printed;
 }
 
 TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
-  const std::string written = written_by("gateway.py", {"--baseline", test::programs_folder()});
+  const std::string printed = printed_by({"bench", "gateway", "--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 3U);
   for (const Json& row : rows) {
     expect_load_figures(row["this build"]);
     expect_ratio(row["ratio"], row["this build"], row["baseline"]);
   }
-  EXPECT_NE(written.find("| Forwarded |"), std::string::npos) << written;
+  EXPECT_NE(printed.find("Forwarded"), std::string::npos) << printed;
 }
 
 TEST_F(Bench, ThreadsMeasuresSharesInstructionsAndThroughput) {
   if (run({"/bin/sh", "-c", "command -v valgrind"}).code != 0) GTEST_SKIP() << "needs valgrind";
-  const std::string written = written_by("request_threads.py", {"--baseline", test::programs_folder()});
+  const std::string printed = printed_by({"bench", "threads", "--baseline", test::programs_folder()});
   const Json report = found();
   for (const char* load : {"HTTP GET", "HTTP PUT", "HTTPS GET", "ZeroMQ batches"}) {
     const Json& summary = report["loads"][load]["4"];
@@ -447,11 +445,11 @@ TEST_F(Bench, ThreadsMeasuresSharesInstructionsAndThroughput) {
   }
   const Json& batches = report["loads"]["JSON batches"];
   expect_ratio(report["throughput"]["JSON batches"], batches["2"], batches["1"]);
-  EXPECT_NE(written.find("| 2 threads: throughput"), std::string::npos) << written;
+  EXPECT_NE(printed.find("2 threads: throughput"), std::string::npos) << printed;
 }
 
 TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
-  const std::string written = written_by("shared.py", {});
+  const std::string printed = printed_by({"bench", "shared"});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 15U);
   for (const auto& [name, row] : rows.items()) {
@@ -466,13 +464,13 @@ TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
       EXPECT_TRUE(row.at("refusals").empty());
     }
   }
-  EXPECT_NE(written.find("| Values of 16 MiB |"), std::string::npos) << written;
+  EXPECT_NE(printed.find("Values of 16 MiB"), std::string::npos) << printed;
 }
 
-TEST_F(Bench, EngineWritesItsTable) {
-  const std::string written = written_by("engine.py", {"--only", "sustained"});
-  EXPECT_NE(written.find("| Durable SET, 100,000 keys"), std::string::npos) << written;
-  EXPECT_NE(written.find("after kill -9"), std::string::npos) << written;
+TEST_F(Bench, EnginePrintsItsTable) {
+  const std::string printed = printed_by({"bench", "engine", "--only", "sustained"});
+  EXPECT_NE(printed.find("durable SET, 100,000 keys"), std::string::npos) << printed;
+  EXPECT_NE(printed.find("after kill -9"), std::string::npos) << printed;
 }
 
 TEST_F(Bench, TheHttpLoadDoesNotCountMissingKeys) {
@@ -504,8 +502,8 @@ TEST_F(Bench, RefusesWrongUsageAndNamesTheCause) {
       {"--write cannot be combined with --quick", {"race", "--quick", "--write"}},
       {"--write cannot be combined with --only", {"race", "--only", "get-1", "--write"}},
       {"except with --only default-layout", {"race", "--only", "slow-32", "--write"}},
-      {"cannot be combined with --quick", {"bench", "many-shards", "--quick", "--write"}},
-      {"cannot be combined with --only", {"bench", "kvrocks", "--only", "json", "--write"}},
+      {"cannot be combined with --quick", {"bench", "queue", "--quick", "--write"}},
+      {"kvrocks has no option --write", {"bench", "kvrocks", "--write"}},
       {"--baseline is required", {"bench", "checks"}},
       {"unknown row set-33", {"bench", "engine", "--only", "set-33"}},
       {"engine has no option --fast", {"bench", "engine", "--fast"}},
