@@ -129,7 +129,7 @@ TEST_F(Bench, LatencyComparesEachClientWithABareRoundTripInAlternatingTurns) {
 }
 
 TEST_F(Bench, ClientsComparesEachCallWithItsPeer) {
-  const Finished done = quick({"bench", "clients"});
+  const Finished done = quick({"bench", "clients", "--only", "20"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 55U);  // five libraries; seven calls with small values, and four with large ones
