@@ -399,7 +399,7 @@ TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
   EXPECT_NE(printed.find("MB of JSON records"), std::string::npos) << printed;
 }
 
-TEST_F(Bench, QueueComparesWithBullMqTheRecipeAndAShortQueue) {
+TEST_F(Bench, QueueComparesWithBullMqAndAShortQueue) {
   const std::string written = written_by("job_queue.py", {});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 18U);
@@ -410,7 +410,7 @@ TEST_F(Bench, QueueComparesWithBullMqTheRecipeAndAShortQueue) {
     else
       expect_ratio(row.at("ratio"), row.at("ours"), row.at("other"), figure.c_str());
   }
-  for (const char* text : {"| Jobs/s, 200 workers |", "| BullMQ", "| A short queue: ", "| The former recipe"})
+  for (const char* text : {"| Jobs/s, 200 workers |", "| BullMQ", "| A short queue: "})
     EXPECT_NE(written.find(text), std::string::npos) << written;
 }
 
