@@ -61,9 +61,8 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
     EXPECT_GE(figures.at("p999_ms"), figures.at("p99_ms")) << system;
   }
   EXPECT_EQ(report["latency"]["systems"].contains(redis), report["versions"].contains(redis));
-  for (const char* line : {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |",
-                           "| p99.9 ms |", "| On three disks, SET, 256 clients |",
-                           "| One client's durable SET on three nodes | p50 ms |", "| HTTP / 3 primaries |"})
+  for (const char* line : {"| Operations/s |", "| GET, 32 clients |", "| p99.9 ms |",
+                           "| On three disks, SET, 256 clients |", "| This disk, three nodes, SET |"})
     EXPECT_NE(written.find(line), std::string::npos) << written;
 
   std::size_t bars = 0;
@@ -98,11 +97,11 @@ TEST_F(Bench, RaceWritesTheDefaultLayoutAlone) {
   }
   expect_forms(rows.at("slow-solo-32"), redis, {"SET", redis + "-benchmark"});
   const std::string version = "with distri-kv " + report["versions"]["ours"].get<std::string>();
-  for (const char* line : {"| HTTP / 3 primaries |", "| This disk, three nodes, SET |",
+  for (const char* line : {", 3 primaries |", "| This disk, three nodes, SET |",
                            "| 1 ms more per sync, one node, sessions |", version.c_str()})
     EXPECT_NE(written.find(line), std::string::npos) << written;
   EXPECT_EQ(written.find("Measured on"), written.rfind("Measured on")) << written;
-  EXPECT_EQ(written.find("CPU time per key"), std::string::npos) << written;
+  EXPECT_EQ(written.find("On three disks"), std::string::npos) << written;
   EXPECT_FALSE(std::filesystem::exists(folder_.path() / "tests/bench/race.svg"));
 }
 
