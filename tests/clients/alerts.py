@@ -24,7 +24,7 @@ class Alerts(unittest.TestCase):
     def test_every_rule_names_its_entry_in_the_runbook_and_the_critical_ones_come_first(self) -> None:
         [group] = yaml.safe_load(RULES.read_text())["groups"]
         rules = {rule["alert"]: rule for rule in group["rules"]}
-        entries = re.findall(r"(?m)^### (\w+)\n\n.+\n\n- \*\*Check:\*\* .+\n- \*\*Remedy:\*\* .+$", RUNBOOK.read_text())
+        entries = re.findall(r"(?m)^### (\w+)\n\n.+\.\n.+\.$", RUNBOOK.read_text())  # a line for the meaning, and one for the remedy
         self.assertCountEqual(entries, rules)
         self.assertEqual(entries, sorted(entries, key=lambda name: rules[name]["labels"]["severity"] != "critical"))
         for name, rule in rules.items():
