@@ -1,5 +1,6 @@
 """A secure cluster loses its site, and is rebuilt with the commands of backup.md."""
 
+import itertools
 import json
 import os
 import shutil
@@ -23,7 +24,8 @@ class SiteLoss(base.OffSiteTest):
         self.new_site = self.cluster({}, (), start=False)
         self.names = {f"{node}.dr.example": self.new_site.new_host(node) for node in NODES}
         self.names |= {"--host '*.dr.example'": " ".join(f"--host {host}" for host in self.names.values()), "/backups/": "backups/"}
-        self.unused = set(Page(ROOT / "gateway/docs/backup.md").blocks("sh"))
+        blocks = Page(ROOT / "gateway/docs/backup.md").blocks("sh")
+        self.unused = {blocks[0], *itertools.dropwhile(lambda block: not block.startswith("mkdir"), blocks)}  # the backup, and the rebuild
         self.environment["DISTRIKV_CREDENTIALS"] = str(self.nodes.credentials)
         self.succeeds(self.nodes.cli("user", "add", "shop", "--write", "order/", "--out", str(self.home / "shop.json")))
         self.orders = 0
