@@ -141,9 +141,15 @@ async function secureProxy(t) {
   return { url: `https://127.0.0.1:${relay.address().port}`, forget: () => sockets.forEach((socket) => socket.unpipe().resume()) };
 }
 
+/** Node creates it when it loads fetch, as for Headers. */
+const globalDispatcher = () => (new Headers(), globalThis[Symbol.for("undici.globalDispatcher.2")]);
+
 test("a dead connection to a proxy that offers HTTP/2 is replaced", async (t) => {
   const proxy = await secureProxy(t);
-  const client = connect({ nodes: proxy.url, checkCluster: false, timeoutMs: 8000 });
+  // As the manual advises for Node's fetch.
+  const dispatcher = new (globalDispatcher().constructor)({ allowH2: false });
+  const options = entryPoint === "distrikv/fetch" ? { fetch: (url, init) => fetch(url, { ...init, dispatcher }) } : {};
+  const client = connect({ nodes: proxy.url, checkCluster: false, timeoutMs: 8000, ...options });
   assert.equal(await client.get("k"), "k");
   proxy.forget();
   assert.equal(await client.get("k"), "k");
@@ -152,7 +158,7 @@ test("a dead connection to a proxy that offers HTTP/2 is replaced", async (t) =>
 test("the application's dispatcher for fetch applies", { skip: entryPoint !== "distrikv/fetch" }, async (t) => {
   const client = connect({ nodes: (await secureProxy(t)).url, checkCluster: false });
   await client.get("k");
-  const [real, dispatcher] = [fetch, globalThis[Symbol.for("undici.globalDispatcher.2")]];
+  const [real, dispatcher] = [fetch, globalDispatcher()];
   const global = t.mock.method(dispatcher, "dispatch");
   await client.get("k");
   assert.equal(global.mock.callCount(), 1);
