@@ -44,28 +44,6 @@ export type Transport = (request: Outgoing) => Transfer;
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** The connection pool of Node's fetch. */
-interface Dispatcher {
-  readonly isMockActive?: boolean | undefined;
-  dispatch(options: object, handler: object): boolean;
-}
-
-/** The application may replace it. Undefined outside of Node. */
-function globalDispatcher(version: "1" | "2"): Dispatcher | undefined {
-  return (globalThis as Record<symbol, Dispatcher | undefined>)[Symbol.for(`undici.globalDispatcher.${version}`)];
-}
-
-/**
- * Node's fetch uses HTTP/2 if a proxy offers it. An abort then leaves the connection open, so every retry would use a dead one again.
- * This is the global dispatcher, limited to HTTP/1.1.
- */
-const HTTP1_DISPATCHER: Dispatcher = {
-  dispatch(options, handler) {
-    const version = "onRequestStart" in handler ? "2" : "1"; // the global fetch may be that of an older undici
-    return (globalDispatcher(version) as Dispatcher).dispatch({ ...options, allowH2: false }, handler);
-  },
-};
-
 /** Without `given`, it looks up the global fetch for each request, because programs replace it. */
 export function fetchTransport(given: Fetch | undefined): Transport {
   return ({ method, node, target, headers, body }) => {
@@ -73,11 +51,6 @@ export function fetchTransport(given: Fetch | undefined): Transport {
     const { signal } = controller;
     const init: RequestInit = { method, headers: new Headers(headers), body: (body ?? null) as BodyInit | null, cache: "no-store",
       redirect: "manual", signal };
-    // Node has loaded its dispatcher for Headers. The property is not enumerable, so a wrapper of fetch that adds its own keeps that.
-    const dispatcher = given || !node.startsWith("https:") ? undefined : globalDispatcher("2");
-    if (dispatcher && !dispatcher.isMockActive) {
-      Object.defineProperty(init, "dispatcher", { value: HTTP1_DISPATCHER, writable: true, configurable: true });
-    }
     let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
 
     async function read(response: Response): Promise<Uint8Array | undefined> {

@@ -169,6 +169,9 @@ test("the application's dispatcher for fetch applies", { skip: entryPoint !== "d
   fetch.mock.mockImplementation((url, init) => real(url, Object.assign(init, { dispatcher: own })));
   await client.get("k");
   assert.equal(own.dispatch.mock.callCount(), 2);
+  fetch.mock.mockImplementation((url, init) => real(url, { ...init, dispatcher: init.dispatcher ?? own }));
+  await client.get("k");
+  assert.equal(own.dispatch.mock.callCount(), 3);
 });
 
 const reports = (topology, status = 200) => (response) => response.writeHead(status).end(JSON.stringify(topology));
