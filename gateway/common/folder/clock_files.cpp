@@ -35,7 +35,10 @@ std::optional<KeptTime> decode(const std::string& text) {
   for (const milliseconds::rep time : {steady, system, shard}) {
     if (time > kMost || time < -kMost) return std::nullopt;
   }
-  return KeptTime{{boot, TimePoint{} + milliseconds(steady), milliseconds(system)}, milliseconds(shard)};
+  KeptTime kept{{boot, TimePoint{} + milliseconds(steady), milliseconds(system)}, milliseconds(shard)};
+  // A stream also reads damaged text, such as fields that have changed places. No release has written that.
+  if (encode(kept) != text) return std::nullopt;
+  return kept;
 }
 
 std::string boot_id() {

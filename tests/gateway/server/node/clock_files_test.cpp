@@ -83,5 +83,24 @@ TEST_F(ClockFile, ThatIsDamagedOrMissingKeepsNobodyFromStarting) {
   EXPECT_FALSE(ClockFiles().open(file_)->is_known());
 }
 
+// A boot id may begin with digits, so that it reads as a time in another position.
+TEST_F(ClockFile, WhosePartsHaveChangedPlacesIsReadFromItsCopy) {
+  for (std::string steady = "1"; steady.size() <= 12; steady += '7') {
+    const std::string sound =
+        "42a1c0de-5b1e-4c3d-9e8f-0123456789ab " + steady + " 1799412345678 1799412345677\n";
+    ASSERT_TRUE(write_protected(file_, sound));
+    for (const std::size_t end : {sound.size() - 1, sound.size()}) {
+      for (std::size_t middle = 1; middle < end; ++middle) {
+        const std::string damaged =
+            sound.substr(middle, end - middle) + sound.substr(0, middle) + sound.substr(end);
+        write(damaged);
+        const auto found = read_protected(file_, kClockFormat);
+        ASSERT_EQ(found->state, ProtectedFile::State::damaged) << damaged;
+        ASSERT_EQ(found->text, sound);
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace dkv
