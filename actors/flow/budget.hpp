@@ -109,7 +109,7 @@ class Reservation {
   void remove(std::uint64_t amount) { set(amount_ - amount); }
   /// It keeps its budget and sender, and may grow again.
   void release() {
-    if (amount_ != 0 && budget_) set(0);  // GCC 12 cannot tell that the first implies the second
+    if (amount_ != 0 && budget_) set(0);  // GCC cannot tell that the first implies the second
   }
 
  private:

@@ -21,10 +21,13 @@ constexpr std::size_t kKeysPerListedLease = 5;
 constexpr std::size_t kKeysOfOneLease = 1'000;
 
 std::uint64_t full_coverage() {
-  std::uint64_t sum = 0;
-  for (SlotId slot; slot.value < std::uint16_t{kSlotCount}; ++slot.value)
-    sum += lease_admin::coverage_of(slot);
-  return sum;
+  static const std::uint64_t kSum = [] {
+    std::uint64_t sum = 0;
+    for (SlotId slot; slot.value < std::uint16_t{kSlotCount}; ++slot.value)
+      sum += lease_admin::coverage_of(slot);
+    return sum;
+  }();
+  return kSum;
 }
 
 void add_shard_part(const lease_admin::Entry& part, const std::string& shard, ListedLease& lease) {
