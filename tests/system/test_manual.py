@@ -130,6 +130,16 @@ class Examples(SystemTest):
         self.assertEqual([re.findall(r"(?m)^  ([a-z-]+) ", section) for section in sections],
                          [re.findall(r"`([^`]+)`", row) for row in table.strip().splitlines()[2:]])
 
+    def test_every_subcommand_is_named(self) -> None:
+        def commands(*group: str) -> list[str]:
+            text = subprocess.check_output([PROGRAMS / "distrikv", *group, "--help"], text=True)
+            return re.findall(r"(?m)^  ([a-z-]+)  ", "\n".join(re.findall(r"(?s)commands:\n(.*?)\n\n", text)))
+
+        offered = [f"{group} {command}" for group in commands() for command in commands(group)]
+        manual = "".join(Page(path).text for path in DOCS.glob("*.md"))
+        self.assertIn("node drain", offered)
+        self.assertEqual([name for name in offered if name not in manual], [])
+
     def test_every_metric_is_documented(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"])
         metrics = "".join(cluster.http("a", "GET", path).body.decode() for path in ("/metrics", "/metrics/queues"))
