@@ -236,6 +236,14 @@ class Toolchain(SimulatedSystem):
             self.assertEqual(self.install(GCC="12").returncode, 0)
             self.assertEqual((self.scripts.parent / "build/use-conda").exists(), turns_to_conda)
 
+    def test_older_tools_in_path_do_not_matter_to_given_programs_or_to_a_folder_of_another_preset(self) -> None:
+        self.add_conda()
+        self.assertEqual(self.install("--bench", GCC="12", DISTRIKV_BIN="programs").returncode, 0)
+        (self.scripts.parent / "build/dev").mkdir(parents=True)
+        (self.scripts.parent / "build/dev/build.ninja").touch()
+        self.assertEqual(self.install(GCC="12").returncode, 0)
+        self.assertFalse((self.scripts.parent / "build/use-conda").exists())
+
     def test_a_build_folder_is_deleted_only_if_an_older_gcc_made_it(self) -> None:
         for tool in "grep", "nproc", "touch":
             (self.system / tool).symlink_to(shutil.which(tool))
