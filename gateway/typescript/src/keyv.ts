@@ -21,12 +21,15 @@ export class KeyvStore {
   constructor(private readonly client: Client) {}
 
   /**
-   * @internal Only Keyv 6 reads this, before it calls on(). Nothing else tells the versions apart.
-   * Without it, Keyv 6 would hide the namespace from the store, and its clear() would delete nothing.
+   * @internal Only Keyv 6 reads `expires`, before it calls on(). Nothing else tells the versions apart: code that wraps the store's
+   * methods also reads this property. Without it, Keyv 6 would hide the namespace from the store, and its clear() would delete nothing.
    */
-  get capabilities(): { expires: boolean } {
-    if (this.#keyvs === 0) this.#adaptToKeyv6();
-    return { expires: this.#isForKeyv6 };
+  get capabilities(): object {
+    const get = (): boolean => {
+      if (this.#keyvs === 0) this.#adaptToKeyv6();
+      return this.#isForKeyv6;
+    };
+    return Object.defineProperty({}, "expires", { get });
   }
 
   get namespace(): string | undefined {

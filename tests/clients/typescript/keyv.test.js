@@ -83,6 +83,13 @@ test.it("an application can give the store methods of its own", ({ expect }) => 
   expect(Object.assign(store(), { has }).has).toBe(has);
 });
 
+test.it("reading all of the store's properties leaves it one for Keyv 5", async ({ expect }) => {
+  const read = store();
+  for (const name of Object.getOwnPropertyNames(KeyvStore.prototype)) JSON.stringify(read[name]);
+  await new Keyv({ store: read, namespace: "read" }).set("k", "v", 600_000);
+  expect((await client.getEntry("read:k")).ttlMs).toBeGreaterThan(300_000);
+});
+
 // The suite has no release for Keyv 6.
 test.describe("Keyv 6", () => {
   const open = (namespace, options) => new Keyv6({ store: store(), namespace, ...options });
