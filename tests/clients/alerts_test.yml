@@ -642,6 +642,26 @@ tests:
             exp_annotations: {summary: "Queue 'new' has new dead jobs, and 3 in all. Run distrikv queue show.", runbook: findings.md#distrikvnewdeadjobs}
       - {alertname: DistrikvNewDeadJobs, eval_time: 131m, exp_alerts: []}
 
+  - name: a scrape that misses the queues during a failover ends no alert, and restarts no timer
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="stuck"}', values: 900x29 stale 900x39}
+      - {series: 'distrikv_queue_oldest_age_seconds{job="distrikv", instance="a", queue="hung"}', values: 7200x29 stale 7200x39}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="paused"}', values: 900x29 stale 900x39}
+      - {series: 'distrikv_queue_paused{job="distrikv", instance="a", queue="paused"}', values: 1x29 stale 1x39}
+      - {series: 'distrikv_queue_ready_jobs{job="distrikv", instance="a", queue="paused"}', values: 5x29 stale 5x39}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="dead"}', values: 1x29 stale 1x39}
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"} and ALERTS offset 2m and ALERTS offset 3m)
+        eval_time: 33m
+        exp_samples:
+          - {labels: '{alertname="DistrikvQueueBehind", queue="stuck"}', value: 1}
+          - {labels: '{alertname="DistrikvJobHeldLong", queue="hung"}', value: 1}
+          - {labels: '{alertname="DistrikvNewDeadJobs", queue="dead"}', value: 1}
+      - expr: count by (queue) (ALERTS{alertname="DistrikvQueueStaysPaused", alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{queue="paused"}', value: 1}]
+
   - name: queues that no node reports are an alert, unless its cause is one
     interval: 1m
     input_series:
