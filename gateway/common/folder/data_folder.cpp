@@ -173,11 +173,13 @@ const FileFormat kIdentityFormat{
     .is_valid = [](std::string_view text) { return node_in_identity(text, "").has_value(); },
     .is_rewrite = [](std::string_view, std::string_view) { return false; }};
 
-// A new one is random, so about 15 of its 16 digits differ.
+// A new one is random, so about 15 of its 16 digits differ. The same digits in another order are damage.
 const FileFormat kIncarnationFormat{
     .is_valid = [](std::string_view text) { return parse_incarnation(text) != 0; },
-    .is_rewrite = [](std::string_view text,
-                     std::string_view before) { return differing_bytes(text, before) > 4; }};
+    .is_rewrite =
+        [](std::string_view text, std::string_view before) {
+          return differing_bytes(text, before) > 4 && !std::ranges::is_permutation(text, before);
+        }};
 
 std::string incarnation_text(std::uint64_t incarnation) { return to_hex(incarnation) + "\n"; }
 

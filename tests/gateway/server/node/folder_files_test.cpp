@@ -88,6 +88,23 @@ TEST_F(FolderFiles, EveryFlippedBitAndTruncationIsFoundAndChangesNothing) {
   }
 }
 
+TEST_F(FolderFiles, WhosePartsHaveChangedPlacesAreFoundAndChangeNothing) {
+  const std::string expected = meaning();
+  for (const std::string& name : names_) {
+    const std::string sound = read(name);
+    for (const std::size_t end : {sound.size() - 1, sound.size()}) {
+      for (std::size_t middle = 1; middle < end; ++middle) {
+        const std::string damaged =
+            sound.substr(middle, end - middle) + sound.substr(0, middle) + sound.substr(end);
+        write(name, damaged);
+        ASSERT_EQ(meaning(), expected) << name << ": " << damaged;
+        ASSERT_EQ(check_small_files(*data_)->size(), damaged == sound ? 0U : 1U) << name << ": " << damaged;
+      }
+    }
+    write(name, sound);
+  }
+}
+
 TEST_F(FolderFiles, OfAnOlderReleaseGetTheirCopiesSilently) {
   for (const std::string& name : names_) std::filesystem::remove(path_ + "/" + copy_name(name));
   const std::string expected = meaning();
