@@ -1,6 +1,7 @@
 """Job queues when workers, replies and nodes are lost, and while the cluster changes."""
 
 import concurrent.futures
+import http.client
 
 from nodes import PROGRAMS, eventually
 from queue_fault_test import BASE, ONE_NODE, QUEUE, THREE_COPIES, QueueFaultTest
@@ -49,6 +50,18 @@ class LostWorkers(QueueFaultTest):
         connection.sock.recv(1)
         connection.close()
         self.expect(204, self.finish(self.take("job", 2)))
+
+    def test_a_take_whose_worker_has_closed_finishes_its_jobs_and_takes_none(self) -> None:
+        self.add("done")
+        self.add("next")
+        receipt = self.take("done")
+        self.nodes.freeze("a")
+        connection = http.client.HTTPConnection(self.nodes.hosts["a"], 8080)
+        connection.request("POST", f"/v1/take/{QUEUE}?count=1&hold=1h", receipt.encode())
+        connection.close()
+        self.nodes.thaw("a")
+        eventually(lambda: self.counts() == {"ready": 1}, "the job is finished")
+        self.take("next")
 
     def test_a_job_that_ends_every_worker_is_set_aside(self) -> None:
         job_id = self.add("poison")

@@ -13,6 +13,7 @@ struct Take {
   bool has_count = false;                              // it is answered with JSON
   bool is_raw = false;                                 // the jobs follow that JSON
   bool has_receipts = false;                           // so it does not wait
+  bool only_finishes = false;                          // its client had closed before it began
   std::optional<jobs::TakerGroup::Outcome> outcome{};  // its reply is on its way
 };
 

@@ -34,6 +34,12 @@ void probe_client(int fd) {
 /// Finishes do not wait, and must work at the limit on waits.
 bool needs_slot(const Waiting& waiting) { return !waiting.take || !waiting.take->has_receipts; }
 
+/// Its finishes must still run, or their jobs would run again. Nobody may be there to get new ones.
+void drop_claims_of_leaver(Take& take) {
+  take.only_finishes = take.has_receipts;
+  if (take.only_finishes) take.taker.count = 0;
+}
+
 }  // namespace
 
 Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
@@ -58,6 +64,7 @@ Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Bac
           mailbox.post([fd](Mailbox::Mail& mail) { mail.revoked_waits.push_back(fd); });
         });
   }
+  if (held.waiting->take && held.connection->has_ended()) drop_claims_of_leaver(*held.waiting->take);
   held.waiting->ended = why_end(held);
   if (held.waiting->ended) return calls_.hold(held, Clock::now());
   if (!std::exchange(held.is_probed, true)) probe_client(held.fd);
@@ -148,7 +155,8 @@ void Waits::end(Held& held) {
 std::optional<Error> Waits::why_end(const Held& held) const {
   const Connection& connection = *held.connection;
   if (stops_) return Error{Errc::unavailable, "the node is shutting down; retry on another node"};
-  if (connection.has_ended()) return Error{Errc::unavailable, "the client has closed its connection"};
+  if (connection.has_ended() && !(held.waiting->take && held.waiting->take->only_finishes))
+    return Error{Errc::unavailable, "the client has closed its connection"};
   if (connection.must_give_way())
     return Error{Errc::overloaded, "too many large puts are waiting; retry later"};
   if (needs_slot(*held.waiting) && (!held.waiting->slot || held.waiting->slot->is_revoked()))
