@@ -144,6 +144,9 @@ class DashboardQueues(DashboardCase):
         self.addCleanup(self.page.tell, "refresh", {})
         self.page.run(CUT_LIST)
         self.page.see("This list may lack queues. Too many folders.")
+        self.page.fill("folder", "many/jobs" + ENTER)
+        self.page.see("No queue was found so far.")
+        self.assertNotIn("Did you mean", self.page.texts("main")[0])
 
     def test_a_name_that_a_proxy_rewrites_reaches_no_other_queue(self) -> None:
         add_jobs(self.cluster, "path/a/b", 1)

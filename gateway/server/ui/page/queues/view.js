@@ -114,7 +114,7 @@ export class QueuesView {
       queues.length > 0 && this.#chart.element,
       card("Queues", h("span", { class: "muted" }, `${counted(queues.length, "queue")} at ${clock(Date.now())}`),
         queues.length > 0 ? queuesTable(queues, (name) => isGranted(this.#account, "read", baseOf(name))) : placeholder(none)),
-      queues.length === 0 && !!namesake && isGranted(this.#account, "read", baseOf(namesake))
+      queues.length === 0 && !incomplete && !!namesake && isGranted(this.#account, "read", baseOf(namesake))
         && h("p", {}, "Did you mean the queue ", h("a", { href: queueLink(namesake, "") }, showKey(namesake)), "?"),
     ];
   }
