@@ -240,6 +240,9 @@ func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
 // onTimer runs after a pause or a silence. It returns the time until it is due again, or none if the call has failed.
 func (c *call) onTimer(ctx context.Context) time.Duration {
 	if a := c.latest; a != nil {
+		if c.leavesSilent { // this node's probe counts only beside those of the others
+			c.client.nodes.probeAll()
+		}
 		if c.isInProgress(a) || c.isOnlySlow(a) {
 			c.failure = nil
 			return c.patience / 2

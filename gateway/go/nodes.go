@@ -26,10 +26,11 @@ type node struct {
 	pathChecks [fragileInside + 1]atomic.Pointer[error]
 
 	// The mutex of its set guards the rest.
-	avoidUntil time.Time
-	silent     bool // its last probe got no answer
-	probing    bool
-	probedAt   time.Time // the start of the running probe, or the end of the last
+	avoidUntil  time.Time
+	silent      bool // its last probe got no answer
+	failedAlone bool // another node answered one while that probe was open
+	probing     bool
+	probedAt    time.Time // the start of the running probe, or the end of the last
 }
 
 func newNode(address *url.URL) *node {
@@ -47,10 +48,11 @@ type nodeSet struct {
 	probeTimeout time.Duration
 	hasAnswered  atomic.Bool // a node has, at any time; a proxy that reaches none does not count
 
-	mu    sync.Mutex // guards the rest
-	all   []*node
-	token string
-	last  uint64 // position of the last choice
+	mu             sync.Mutex // guards the rest
+	all            []*node
+	token          string
+	last           uint64 // position of the last choice
+	answeredProbes uint64
 }
 
 func newNodeSet(lifetime context.Context, transport http.RoundTripper, patience time.Duration) *nodeSet {
@@ -200,7 +202,16 @@ func (s *nodeSet) isAlive(n *node) bool {
 	return !n.silent
 }
 
-// isSilentAlone reports whether the node has just failed a probe, and another has just answered one. If none answers,
+// probeAll starts the probes that are due.
+func (s *nodeSet) probeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.all {
+		s.probeLocked(n, probeInterval)
+	}
+}
+
+// isSilentAlone reports whether the node has just failed a probe, while another answered and still does. Otherwise
 // the client's own link may have stalled. It starts the probes that are due.
 func (s *nodeSet) isSilentAlone(n *node) bool {
 	s.mu.Lock()
@@ -210,7 +221,7 @@ func (s *nodeSet) isSilentAlone(n *node) bool {
 		s.probeLocked(one, probeInterval)
 		anyAnswers = anyAnswers || !one.silent && !one.probing
 	}
-	return anyAnswers && n.silent && !n.probing
+	return anyAnswers && n.failedAlone && !n.probing
 }
 
 func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
@@ -218,10 +229,15 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 		return
 	}
 	n.probing, n.probedAt = true, time.Now()
+	answeredBefore := s.answeredProbes
 	go func() {
 		answered := s.probe(n)
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if answered {
+			s.answeredProbes++
+		}
+		n.failedAlone = !answered && s.answeredProbes != answeredBefore
 		n.silent, n.probing, n.probedAt = !answered, false, time.Now()
 	}()
 }
