@@ -20,8 +20,9 @@ type worker struct {
 	queue   *Queue
 	handler func(context.Context, *Job) error
 
-	free      chan struct{} // has an element for each free slot
-	succeeded chan *jobTry  // their slots pass to the request that finishes them
+	free      chan struct{}  // has an element for each free slot
+	succeeded chan *jobTry   // their slots pass to the request that finishes them
+	finishing sync.WaitGroup // a finish may still report after its slots have passed to new jobs
 
 	caller     context.Context
 	stopping   context.Context // ends with the caller's, or with a failure
@@ -80,6 +81,7 @@ func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, job 
 	for i := 0; i < o.concurrency; i++ {
 		<-w.free
 	}
+	w.finishing.Wait()
 	return w.failure
 }
 
@@ -107,12 +109,12 @@ func (w *worker) release(slots int) {
 	}
 }
 
-// start gives each job one of the slots, and frees the others.
-func (w *worker) start(jobs []*Job, slots int) {
+// start gives each job one of the caller's slots. Call it inside the step that took them: the end of a step waits for
+// OnError, and nothing extends their holds until they start.
+func (w *worker) start(jobs []*Job) {
 	for _, job := range jobs {
 		go w.run(job)
 	}
-	w.release(slots - len(jobs))
 }
 
 // takeLoop keeps one waiting take open while any slot is free, until the stop.
@@ -125,17 +127,17 @@ func (w *worker) takeLoop() {
 		select {
 		case first := <-w.free:
 			slots := len(gather(first, w.free))
-			w.start(w.take(slots), slots)
+			w.release(slots - w.take(slots))
 		case <-w.stopping.Done():
 		}
 	}
 }
 
-// take is withdrawn at a stop or a lapse, but not right after it was sent. It may already have its jobs, which would
-// lose a try and stay held.
-func (w *worker) take(count int) []*Job {
+// take starts up to count jobs. It is withdrawn at a stop or a lapse, but not right after it was sent. It may already
+// have its jobs, which would lose a try and stay held.
+func (w *worker) take(count int) (started int) {
 	if w.isStopping() {
-		return nil
+		return 0
 	}
 	taking, withdraw := context.WithCancel(w.lasting)
 	defer withdraw()
@@ -147,12 +149,13 @@ func (w *worker) take(count int) []*Job {
 	var answer takeAnswer
 	err := w.retry(taking, "take jobs", func(r round) (err error) {
 		answer, err = w.finishAndTake(taking, r, nil, count)
+		w.start(answer.jobs)
 		return err
 	})
 	if err != nil && taking.Err() == nil && !w.isStopping() {
 		w.fail(err)
 	}
-	return answer.jobs
+	return len(answer.jobs)
 }
 
 // finishLoop sends the finishes, without waiting for more to come.
@@ -166,6 +169,8 @@ func (w *worker) finishLoop() {
 
 // finish also takes new jobs for the slots of the finished ones. It calls makeWay once, after its first request.
 func (w *worker) finish(tries []*jobTry, makeWay func()) {
+	w.finishing.Add(1)
+	defer w.finishing.Done()
 	receipts := make([]string, len(tries))
 	for i, t := range tries {
 		receipts[i] = t.job.Receipt
@@ -180,6 +185,7 @@ func (w *worker) finish(tries []*jobTry, makeWay func()) {
 			}
 		}
 		answer, err = w.finishAndTake(w.lasting, r, receipts, count)
+		w.start(answer.jobs)
 		return err
 	})
 	if err != nil && !w.isStopping() {
@@ -193,7 +199,7 @@ func (w *worker) finish(tries []*jobTry, makeWay func()) {
 		t.job.endSettling(outcome)
 		w.conclude(t, "finish the job", outcome)
 	}
-	w.start(answer.jobs, len(tries))
+	w.release(len(tries) - len(answer.jobs))
 }
 
 // gather returns the first value and those that are ready now, for one request. It lets the goroutines that can run go

@@ -422,3 +422,57 @@ func TestAWorkerOutlastsAProxyThatAnswers404WithoutABackend(t *testing.T) {
 	equal(t, starts.Load(), 1)
 	equal(t, counts(client.Queue(name)), distrikv.QueueStatus{})
 }
+
+// Nothing extends the hold of a job that is taken and not started.
+func TestASlowReportDelaysNoTakenJobButDelaysTheEndOfWork(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []string{"lost job", "overdue take", "overdue finish"} {
+		cause := cause
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			reporting, began := context.WithCancel(ctx)
+			defer began()
+			released, release := context.WithCancel(ctx)
+			defer release()
+			allFinished := make(chan struct{}, 1)
+			var hasTaken atomic.Bool
+			// A real node may answer a finish without the next job.
+			node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+				switch receipt := string(must(io.ReadAll(r.Body))); {
+				case r.Method == http.MethodGet:
+					fmt.Fprint(w, "{}")
+				case receipt == "first":
+					status := http.StatusNoContent
+					if cause == "lost job" {
+						status = http.StatusPreconditionFailed
+					} else if cause == "overdue finish" {
+						<-reporting.Done()
+					}
+					fmt.Fprintf(w, `{"finished":[%d],"jobs":[{"receipt":"second","try":1}]}`, status)
+				case receipt == "second":
+					fmt.Fprint(w, `{"finished":[204],"jobs":[]}`)
+					allFinished <- struct{}{}
+				case hasTaken.Swap(true):
+					hang(w, r)
+				default:
+					if cause == "overdue take" {
+						<-reporting.Done()
+					}
+					fmt.Fprint(w, `{"finished":[],"jobs":[{"receipt":"first","try":1}]}`)
+				}
+			})
+			working, stop := context.WithCancel(ctx)
+			defer stop()
+			queue, ended := newClient(t, distrikv.Config{}, node.URL).Queue("q"), make(chan error, 1)
+			slowReport := distrikv.OnError(func(*distrikv.Job, error) { began(); <-released.Done() })
+			go func() { ended <- queue.Work(working, succeed, longHold, slowReport) }()
+			receive(t, reporting.Done())
+			receive(t, allFinished)
+			stop()
+			time.Sleep(300 * time.Millisecond) // lets a wrong return show
+			equal(t, len(ended), 0)
+			release()
+			is(t, receive(t, ended), nil)
+		})
+	}
+}
