@@ -59,7 +59,8 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 	if count == 0 {
 		r.effect = idempotent
 	} else {
-		r.leavesSilent = true // all slots may wait for this request
+		// All slots may wait for this request. But another transport may have no connection left for the probe.
+		r.leavesSilent = c.config.Transport == nil
 	}
 	if len(receipts) == 0 {
 		var wait time.Duration // none after a failure, so that the end of an outage shows at once

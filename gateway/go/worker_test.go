@@ -476,3 +476,26 @@ func TestASlowReportDelaysNoTakenJobButDelaysTheEndOfWork(t *testing.T) {
 		})
 	}
 }
+
+// The probe of the take's node would wait for the take's connection, and so fail.
+func TestAWorkerWithATransportWaitsForASlowTake(t *testing.T) {
+	name := ownPrefix(t) + "q"
+	must(client.Queue(name).Add(ctx, nil))
+	var hasTaken atomic.Bool
+	outcome := make(chan error, 1)
+	slowOnce := func(w http.ResponseWriter, r *http.Request) {
+		if !hasTaken.Swap(true) {
+			select {
+			case <-r.Context().Done():
+			case <-time.After(8 * time.Second): // a probe has failed by then
+			}
+			outcome <- r.Context().Err()
+		}
+		forward(w, r)
+	}
+	config := distrikv.Config{Transport: &http.Transport{MaxConnsPerHost: 1}}
+	w := startWorker(t, newClient(t, config, newFakeNode(t, slowOnce).URL, newFakeNode(t, slowOnce).URL).Queue(name), succeed, longHold)
+	is(t, receive(t, outcome), nil)
+	reaches(t, client.Queue(name), distrikv.QueueStatus{})
+	w.stop(t)
+}
