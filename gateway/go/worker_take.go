@@ -72,9 +72,12 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 			round.overdue.Reset(r.wait + outageTime)
 		}
 	}
-	// Takes at different nodes lose claims to each other, and the primary saves a hop.
-	if r.preferred = c.primaryOf(w.queue.base); r.preferred == nil {
-		r.preferred = w.lastNode.Load()
+	// Takes at different nodes lose claims to each other, and the primary saves a hop. But with another transport,
+	// the waiting take may have that node's only connection.
+	if c.config.Transport == nil {
+		if r.preferred = c.primaryOf(w.queue.base); r.preferred == nil {
+			r.preferred = w.lastNode.Load()
+		}
 	}
 	var answering *node
 	replies := 0

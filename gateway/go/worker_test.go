@@ -499,3 +499,25 @@ func TestAWorkerWithATransportWaitsForASlowTake(t *testing.T) {
 	reaches(t, client.Queue(name), distrikv.QueueStatus{})
 	w.stop(t)
 }
+
+// The transport may have only one connection to each node.
+func TestAWorkerWithATransportDoesNotFinishBehindItsWaitingTake(t *testing.T) {
+	name := ownPrefix(t) + "q"
+	must(client.Queue(name).Add(ctx, nil))
+	waits, finishes, release := make(chan string, 1), make(chan string, 1), make(chan struct{})
+	config := distrikv.Config{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		if r.ContentLength > 0 {
+			finishes <- r.URL.Host
+		} else if wait, _ := time.ParseDuration(r.URL.Query().Get("wait")); wait > 0 {
+			waits <- r.URL.Host
+			<-r.Context().Done()
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})}
+	queue := newClient(t, config, newFakeNode(t, forward).URL, newFakeNode(t, forward).URL).Queue(name)
+	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { <-release; return nil }, longHold, distrikv.Concurrency(2))
+	waitingAt := receive(t, waits)
+	close(release)
+	equal(t, receive(t, finishes) == waitingAt, false)
+	w.stop(t)
+}
