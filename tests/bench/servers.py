@@ -10,6 +10,7 @@ import os
 import platform
 import resource
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -177,8 +178,9 @@ class Server:
                               start_new_session=True)
 
     def kill(self):
-        """As a crash: kill -9. Returns when it has ended."""
-        self.process.kill()
+        """As a crash: kill -9. Returns when it has ended. Its children end too: one of Redis would go on rewriting its file."""
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
 
     def stop(self) -> None:
