@@ -28,7 +28,7 @@ type node struct {
 	// The mutex of its set guards the rest.
 	avoidUntil  time.Time
 	silent      bool // its last probe got no answer
-	failedAlone bool // another node answered one while that probe was open
+	failedAlone bool // that probe was refused, or another node answered one while it was open
 	probing     bool
 	probedAt    time.Time // the start of the running probe, or the end of the last
 }
@@ -211,7 +211,7 @@ func (s *nodeSet) probeAll() {
 	}
 }
 
-// isSilentAlone reports whether the node has just failed a probe, while another answered and still does. Otherwise
+// isSilentAlone reports whether the node has just failed a probe by itself, and another answers. Otherwise
 // the client's own link may have stalled. It starts the probes that are due.
 func (s *nodeSet) isSilentAlone(n *node) bool {
 	s.mu.Lock()
@@ -237,7 +237,8 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 		if answered {
 			s.answeredProbes++
 		}
-		n.failedAlone = !answered && s.answeredProbes != answeredBefore
+		isRefusal := time.Since(n.probedAt) < s.probeTimeout // a stalled link gives none
+		n.failedAlone = !answered && (isRefusal || s.answeredProbes != answeredBefore)
 		n.silent, n.probing, n.probedAt = !answered, false, time.Now()
 	}()
 }

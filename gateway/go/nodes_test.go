@@ -18,7 +18,7 @@ func (p scriptedProbes) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 }
 
-func TestANodeIsSilentAloneOnlyIfAnotherAnsweredDuringItsProbe(t *testing.T) {
+func TestANodeIsSilentAloneOnlyIfItRefusedOrAnotherAnsweredDuringItsProbe(t *testing.T) {
 	probes := scriptedProbes{"a": make(chan bool), "b": make(chan bool)}
 	s := newNodeSet(context.Background(), probes, time.Minute)
 	if err := s.setURLs([]string{"http://a", "http://b"}); err != nil {
@@ -37,24 +37,39 @@ func TestANodeIsSilentAloneOnlyIfAnotherAnsweredDuringItsProbe(t *testing.T) {
 		probes[n.url.Host] <- isAnswered
 		for isOpen := true; isOpen; time.Sleep(time.Millisecond) {
 			s.mu.Lock()
-			isOpen, n.probedAt = n.probing, time.Now().Add(time.Hour) // only begin starts the next one
+			if isOpen = n.probing; !isOpen {
+				n.probedAt = time.Now().Add(time.Hour) // only begin starts the next one
+			}
 			s.mu.Unlock()
 		}
+	}
+	timeOut := func(n *node) {
+		s.mu.Lock()
+		n.probedAt = time.Now().Add(-s.probeTimeout)
+		s.mu.Unlock()
+		end(n, false)
 	}
 
 	begin(a, b)
 	end(b, true)
-	end(a, false)
+	timeOut(a)
 	if !s.isSilentAlone(a) {
 		t.Error("a frozen node is not silent alone")
 	}
 
 	begin(a, b)
-	end(b, false)
-	end(a, false)
+	timeOut(b)
+	timeOut(a)
 	begin(b)
 	end(b, true)
 	if s.isSilentAlone(a) {
 		t.Error("a node is silent alone after a stall of the whole link")
+	}
+
+	begin(a, b)
+	end(a, false)
+	end(b, true)
+	if !s.isSilentAlone(a) {
+		t.Error("a node that refuses connections is not silent alone")
 	}
 }

@@ -59,8 +59,8 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 	if count == 0 {
 		r.effect = idempotent
 	} else {
-		// All slots may wait for this request. But another transport may have no connection left for the probe.
-		r.leavesSilent = c.config.Transport == nil
+		// All slots may wait for this request. But with a limit, the probe may get no connection.
+		r.leavesSilent = !c.limitsConnections()
 	}
 	if len(receipts) == 0 {
 		var wait time.Duration // none after a failure, so that the end of an outage shows at once
@@ -72,9 +72,9 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 			round.overdue.Reset(r.wait + outageTime)
 		}
 	}
-	// Takes at different nodes lose claims to each other, and the primary saves a hop. But with another transport,
+	// Takes at different nodes lose claims to each other, and the primary saves a hop. But with a limit,
 	// the waiting take may have that node's only connection.
-	if c.config.Transport == nil {
+	if !c.limitsConnections() {
 		if r.preferred = c.primaryOf(w.queue.base); r.preferred == nil {
 			r.preferred = w.lastNode.Load()
 		}
@@ -91,6 +91,12 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 	w.lastNode.Store(answering)
 	answer.isResent = !round.isFirst || inDoubt || replies > 1
 	return answer, finalError(err, inDoubt)
+}
+
+// limitsConnections cannot see into a wrapper of a transport.
+func (c *Client) limitsConnections() bool {
+	t, ok := c.config.Transport.(*http.Transport)
+	return ok && t.MaxConnsPerHost > 0
 }
 
 func (c *Client) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswer, err error) {

@@ -478,7 +478,7 @@ func TestASlowReportDelaysNoTakenJobButDelaysTheEndOfWork(t *testing.T) {
 }
 
 // The probe of the take's node would wait for the take's connection, and so fail.
-func TestAWorkerWithATransportWaitsForASlowTake(t *testing.T) {
+func TestAWorkerWithFewConnectionsWaitsForASlowTake(t *testing.T) {
 	name := ownPrefix(t) + "q"
 	must(client.Queue(name).Add(ctx, nil))
 	var hasTaken atomic.Bool
@@ -500,24 +500,27 @@ func TestAWorkerWithATransportWaitsForASlowTake(t *testing.T) {
 	w.stop(t)
 }
 
-// The transport may have only one connection to each node.
-func TestAWorkerWithATransportDoesNotFinishBehindItsWaitingTake(t *testing.T) {
-	name := ownPrefix(t) + "q"
-	must(client.Queue(name).Add(ctx, nil))
-	waits, finishes, release := make(chan string, 1), make(chan string, 1), make(chan struct{})
-	config := distrikv.Config{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
-		if r.ContentLength > 0 {
-			finishes <- r.URL.Host
-		} else if wait, _ := time.ParseDuration(r.URL.Query().Get("wait")); wait > 0 {
-			waits <- r.URL.Host
-			<-r.Context().Done()
+// With a limit, the transport may have only one connection to each node.
+func TestAWorkerFinishesAtTheNodeOfItsWaitingTakeUnlessItsTransportHasALimit(t *testing.T) {
+	prefix := ownPrefix(t)
+	for _, limit := range []int{0, 1} {
+		name := prefix + fmt.Sprint(limit)
+		must(client.Queue(name).Add(ctx, nil))
+		waits, finishes, release := make(chan string, 10), make(chan string, 10), make(chan struct{})
+		handler := func(w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength > 0 {
+				finishes <- r.Host
+			} else if wait, _ := time.ParseDuration(r.URL.Query().Get("wait")); wait > 0 && r.URL.Query().Get("count") == "1" {
+				waits <- r.Host
+			}
+			forward(w, r)
 		}
-		return http.DefaultTransport.RoundTrip(r)
-	})}
-	queue := newClient(t, config, newFakeNode(t, forward).URL, newFakeNode(t, forward).URL).Queue(name)
-	w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { <-release; return nil }, longHold, distrikv.Concurrency(2))
-	waitingAt := receive(t, waits)
-	close(release)
-	equal(t, receive(t, finishes) == waitingAt, false)
-	w.stop(t)
+		config := distrikv.Config{Transport: &http.Transport{MaxConnsPerHost: limit}}
+		queue := newClient(t, config, newFakeNode(t, handler).URL, newFakeNode(t, handler).URL).Queue(name)
+		w := startWorker(t, queue, func(context.Context, *distrikv.Job) error { <-release; return nil }, longHold, distrikv.Concurrency(2))
+		waitingAt := receive(t, waits)
+		close(release)
+		equal(t, receive(t, finishes) == waitingAt, limit == 0)
+		w.stop(t)
+	}
 }
