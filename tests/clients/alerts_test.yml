@@ -662,6 +662,15 @@ tests:
         eval_time: 61m
         exp_samples: [{labels: '{queue="paused"}', value: 1}]
 
+  - name: a queue is behind also if it is scraped only every four minutes
+    interval: 4m
+    input_series:
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="stuck"}', values: 900x10}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DistrikvQueueBehind", alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{}', value: 1}]
+
   - name: queues that no node reports are an alert, unless its cause is one
     interval: 1m
     input_series:
