@@ -208,13 +208,15 @@ groups:
           summary: "The quota on '{{ $labels.prefix }}' refuses writes. Run distrikv quota list."
           runbook: findings.md#distrikvquotarefuseswrites
 
-      # A scrape during a failover may miss queues. With last_over_time, that ends none of their alerts, and restarts no timer.
-      # The plain series is for scrapes that are further apart.
+      # A scrape during a failover may miss queues. So that this ends no alert and restarts no timer, the rules for queues
+      # also use the values of the last two minutes, unless a node's list is complete.
       # A held job may rightly take long, so only the ready ones count.
       - alert: DistrikvQueueBehind
         expr: |
-          max by (job, queue) (distrikv_queue_oldest_ready_age_seconds or last_over_time(distrikv_queue_oldest_ready_age_seconds[2m])) > 600
-          unless on (job, queue) (distrikv_queue_paused or last_over_time(distrikv_queue_paused[2m])) == 1
+          max by (job, queue) (distrikv_queue_oldest_ready_age_seconds
+            or (last_over_time(distrikv_queue_oldest_ready_age_seconds[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) > 600
+          unless on (job, queue) (distrikv_queue_paused
+            or (last_over_time(distrikv_queue_paused[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -233,8 +235,10 @@ groups:
       # The age includes the wait for a worker. Other alerts report a long wait.
       - alert: DistrikvJobHeldLong
         expr: |
-          max by (job, queue) ((distrikv_queue_oldest_age_seconds or last_over_time(distrikv_queue_oldest_age_seconds[2m]))
-            unless (distrikv_queue_oldest_ready_age_seconds or last_over_time(distrikv_queue_oldest_ready_age_seconds[2m])) > 600) > 3600
+          max by (job, queue) ((distrikv_queue_oldest_age_seconds
+            or (last_over_time(distrikv_queue_oldest_age_seconds[2m]) unless on (job) distrikv_queue_list_incomplete == 0))
+            unless (distrikv_queue_oldest_ready_age_seconds
+            or (last_over_time(distrikv_queue_oldest_ready_age_seconds[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) > 600) > 3600
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -243,8 +247,10 @@ groups:
 
       - alert: DistrikvQueueStaysPaused
         expr: |
-          max by (job, queue) ((distrikv_queue_ready_jobs or last_over_time(distrikv_queue_ready_jobs[2m]))
-            and (distrikv_queue_paused or last_over_time(distrikv_queue_paused[2m])) == 1) > 0
+          max by (job, queue) ((distrikv_queue_ready_jobs
+            or (last_over_time(distrikv_queue_ready_jobs[2m]) unless on (job) distrikv_queue_list_incomplete == 0))
+            and (distrikv_queue_paused
+            or (last_over_time(distrikv_queue_paused[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) == 1) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -254,8 +260,10 @@ groups:
       # The count would miss a death while other jobs are revived, or beyond its limit. So a death is new if none as late was known an hour ago.
       - alert: DistrikvNewDeadJobs
         expr: |
-          max by (job, queue) (distrikv_queue_dead_jobs or last_over_time(distrikv_queue_dead_jobs[2m])) > 0 unless
-          max by (job, queue) (distrikv_queue_last_death_timestamp_seconds or last_over_time(distrikv_queue_last_death_timestamp_seconds[2m]))
+          max by (job, queue) (distrikv_queue_dead_jobs
+            or (last_over_time(distrikv_queue_dead_jobs[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) > 0 unless
+          max by (job, queue) (distrikv_queue_last_death_timestamp_seconds
+            or (last_over_time(distrikv_queue_last_death_timestamp_seconds[2m]) unless on (job) distrikv_queue_list_incomplete == 0))
           <= max by (job, queue) (max_over_time(distrikv_queue_last_death_timestamp_seconds[6h] offset 1h))
         labels: {severity: warning}
         annotations:

@@ -671,6 +671,16 @@ tests:
         eval_time: 11m
         exp_samples: [{labels: '{}', value: 1}]
 
+  - name: a queue that a complete list lacks is empty, so its alerts end at once
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_list_incomplete{job="distrikv", instance="a"}', values: 0x20}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="drained"}', values: 900x9 stale}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="dropped"}', values: 1x9 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 2}]}
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+
   - name: queues that no node reports are an alert, unless its cause is one
     interval: 1m
     input_series:
