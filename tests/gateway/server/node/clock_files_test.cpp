@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "gateway/common/folder/small_file.hpp"
+#include "tests/gateway/server/node/swapped_parts.hpp"
 
 namespace dkv {
 namespace {
@@ -89,15 +90,11 @@ TEST_F(ClockFile, WhosePartsHaveChangedPlacesIsReadFromItsCopy) {
     const std::string sound =
         "42a1c0de-5b1e-4c3d-9e8f-0123456789ab " + steady + " 1799412345678 1799412345677\n";
     ASSERT_TRUE(write_protected(file_, sound));
-    for (const std::size_t end : {sound.size() - 1, sound.size()}) {
-      for (std::size_t middle = 1; middle < end; ++middle) {
-        const std::string damaged =
-            sound.substr(middle, end - middle) + sound.substr(0, middle) + sound.substr(end);
-        write(damaged);
-        const auto found = read_protected(file_, kClockFormat);
-        ASSERT_EQ(found->state, ProtectedFile::State::damaged) << damaged;
-        ASSERT_EQ(found->text, sound);
-      }
+    for (const std::string& damaged : with_swapped_parts(sound)) {
+      write(damaged);
+      const auto found = read_protected(file_, kClockFormat);
+      ASSERT_EQ(found->state, ProtectedFile::State::damaged) << damaged;
+      ASSERT_EQ(found->text, sound);
     }
   }
 }

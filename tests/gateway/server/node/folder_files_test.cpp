@@ -8,6 +8,7 @@
 #include "gateway/common/folder/clock_files.hpp"
 #include "gateway/common/folder/saved_state.hpp"
 #include "gateway/common/folder/small_file.hpp"
+#include "tests/gateway/server/node/swapped_parts.hpp"
 #include "topology/codec.hpp"
 #include "topology/toml.hpp"
 
@@ -92,14 +93,10 @@ TEST_F(FolderFiles, WhosePartsHaveChangedPlacesAreFoundAndChangeNothing) {
   const std::string expected = meaning();
   for (const std::string& name : names_) {
     const std::string sound = read(name);
-    for (const std::size_t end : {sound.size() - 1, sound.size()}) {
-      for (std::size_t middle = 1; middle < end; ++middle) {
-        const std::string damaged =
-            sound.substr(middle, end - middle) + sound.substr(0, middle) + sound.substr(end);
-        write(name, damaged);
-        ASSERT_EQ(meaning(), expected) << name << ": " << damaged;
-        ASSERT_EQ(check_small_files(*data_)->size(), damaged == sound ? 0U : 1U) << name << ": " << damaged;
-      }
+    for (const std::string& damaged : with_swapped_parts(sound)) {
+      write(name, damaged);
+      ASSERT_EQ(meaning(), expected) << name << ": " << damaged;
+      ASSERT_EQ(check_small_files(*data_)->size(), damaged == sound ? 0U : 1U) << name << ": " << damaged;
     }
     write(name, sound);
   }
