@@ -91,10 +91,6 @@ build_once() (
   [[ $(<"$outcome") == 0 ]]
 )
 
-# Sanitizers of GCC 12 do not start where the kernel randomizes addresses widely, as new ones do.
-fixed_addresses=()
-if setarch "$(uname -m)" -R true 2>/dev/null; then fixed_addresses=(setarch "$(uname -m)" -R); fi
-
 # run_ctest NAME SOURCE SLOTS OPTION...: a step. It runs the tests of $tiers_now in a folder below build/, or in a CMake file.
 # The options are those of tests/tiers/plan.py.
 run_ctest() {
@@ -116,7 +112,7 @@ run_ctest() {
   step "Running $name${pass:+ of $(title "$pass")} (log: $log)"
   local report=$plan/report.xml programs=build/$preset/test-reports good bad skipped
   rm -rf -- "$report" "$programs"
-  "${fixed_addresses[@]}" ctest --test-dir "$plan" --parallel "$3" --label-regex '^chosen$' --no-tests=error --output-on-failure \
+  ctest --test-dir "$plan" --parallel "$3" --label-regex '^chosen$' --no-tests=error --output-on-failure \
     --test-output-size-passed 1000000 --test-output-size-failed 100000000 --output-junit "$root/$report" 2>&1 |
     tee -- "$log" | sed -unE "/\*\*\*Skipped/d; s|$failed_line|FAILED: \1 (see $log)|p"
   local code=${PIPESTATUS[0]}
@@ -128,7 +124,7 @@ run_ctest() {
   read -r good bad skipped < <("${python[@]}" tests/report/count.py "$skips" "$report" "$programs" || echo 0 1 0)
   # Tests that time out or cannot be run are not always counted as failures there.
   if ((code != 0 && bad == 0)); then bad=1; fi
-  if ((bad && reruns)) && "${fixed_addresses[@]}" "${python[@]}" tests/tiers/rerun.py "$plan" "$rare" "$logs/rare"; then
+  if ((bad && reruns)) && "${python[@]}" tests/tiers/rerun.py "$plan" "$rare" "$logs/rare"; then
     good=$((good + bad)) bad=0
   fi
   if ((bad)); then
