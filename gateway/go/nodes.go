@@ -237,7 +237,7 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 		if answered {
 			s.answeredProbes++
 		}
-		isRefusal := time.Since(n.probedAt) < s.probeTimeout // a stalled link gives none
+		isRefusal := time.Since(n.probedAt) < earlyAttempt // on a stalled link, only a timeout ends it
 		n.failedAlone = !answered && (isRefusal || s.answeredProbes != answeredBefore)
 		n.silent, n.probing, n.probedAt = !answered, false, time.Now()
 	}()

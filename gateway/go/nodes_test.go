@@ -43,12 +43,13 @@ func TestANodeIsSilentAloneOnlyIfItRefusedOrAnotherAnsweredDuringItsProbe(t *tes
 			s.mu.Unlock()
 		}
 	}
-	timeOut := func(n *node) {
+	failAfter := func(n *node, elapsed time.Duration) {
 		s.mu.Lock()
-		n.probedAt = time.Now().Add(-s.probeTimeout)
+		n.probedAt = time.Now().Add(-elapsed)
 		s.mu.Unlock()
 		end(n, false)
 	}
+	timeOut := func(n *node) { failAfter(n, s.probeTimeout) }
 
 	begin(a, b)
 	end(b, true)
@@ -67,7 +68,14 @@ func TestANodeIsSilentAloneOnlyIfItRefusedOrAnotherAnsweredDuringItsProbe(t *tes
 	}
 
 	begin(a, b)
-	end(a, false)
+	failAfter(a, time.Second)
+	end(b, true)
+	if s.isSilentAlone(a) {
+		t.Error("a transport's own timeout counts as a refusal")
+	}
+
+	begin(a, b)
+	failAfter(a, -time.Hour) // at once, however busy the machine is
 	end(b, true)
 	if !s.isSilentAlone(a) {
 		t.Error("a node that refuses connections is not silent alone")
