@@ -245,6 +245,9 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 		}
 		if c.isInProgress(a) || c.isOnlySlow(a) {
 			c.failure = nil
+			if c.leavesSilent && c.waits { // another request's probe may fail first, and counts only until the next begins
+				return minProbeInterval
+			}
 			return c.patience / 2
 		}
 		c.client.nodes.suspect(a.node)

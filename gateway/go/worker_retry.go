@@ -23,6 +23,7 @@ type outage struct {
 	mu    sync.Mutex // guards the rest
 	steps int
 	since time.Time // zero if there is none
+	ended time.Time // of the last one
 }
 
 // retry repeats a step until it has an answer or a lasting refusal, or ctx ends. After a stop, a step gets no new round
@@ -32,6 +33,9 @@ func (w *worker) retry(ctx context.Context, step string, try func(round) error) 
 	started, isInOutage := time.Now(), false
 	var joining sync.Once // guards isInOutage
 	join := func(cause func() error) {
+		if w.outage.hasJustEndedAfter(started) { // this step is the rest of it
+			return
+		}
 		joining.Do(func() {
 			isInOutage = true
 			if w.joinOutage(started) {
@@ -70,6 +74,12 @@ func (w *worker) whyNoAnswer() error {
 	return newError(ErrUnavailable, "the queue can be read, but this request has had no answer for %v", outageTime)
 }
 
+func (o *outage) hasJustEndedAfter(t time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.ended.After(t) && time.Since(o.ended) < outageTime
+}
+
 // joinOutage reports whether the outage is new.
 func (w *worker) joinOutage(since time.Time) (isNew bool) {
 	o := &w.outage
@@ -91,6 +101,6 @@ func (w *worker) endStep(wasInOutage, isAnswered bool) {
 	}
 	if isAnswered && o.steps == 0 && !o.since.IsZero() {
 		log.Printf("distrikv: queue %s: the outage has ended after %v", w.queue.name, time.Since(o.since).Round(time.Second))
-		o.since = time.Time{}
+		o.since, o.ended = time.Time{}, time.Now()
 	}
 }
