@@ -261,7 +261,8 @@ groups:
       - alert: DistrikvNewDeadJobs
         expr: |
           max by (job, queue) (distrikv_queue_dead_jobs
-            or (last_over_time(distrikv_queue_dead_jobs[2m]) unless on (job) distrikv_queue_list_incomplete == 0)) > 0 unless
+            or (last_over_time(distrikv_queue_dead_jobs[2m]) and on (job, queue) ALERTS{alertname="DistrikvNewDeadJobs"}
+            unless on (job) distrikv_queue_list_incomplete == 0)) > 0 unless
           max by (job, queue) (distrikv_queue_last_death_timestamp_seconds
             or (last_over_time(distrikv_queue_last_death_timestamp_seconds[2m]) unless on (job) distrikv_queue_list_incomplete == 0))
           <= max by (job, queue) (max_over_time(distrikv_queue_last_death_timestamp_seconds[6h] offset 1h))

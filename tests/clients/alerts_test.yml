@@ -681,6 +681,15 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 2}]}
       - {expr: ALERTS, eval_time: 10m, exp_samples: []}
 
+  - name: a failover does not bring back the alert for dead jobs that were deleted
+    interval: 30s
+    input_series:
+      - {series: 'distrikv_queue_list_incomplete{job="distrikv", instance="a"}', values: 0x21 1 0x9}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="dropped"}', values: 1x19 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistrikvNewDeadJobs"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'ALERTS{alertname="DistrikvNewDeadJobs"}', eval_time: 11m, exp_samples: []}
+
   - name: queues that no node reports are an alert, unless its cause is one
     interval: 1m
     input_series:
