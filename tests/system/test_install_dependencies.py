@@ -244,6 +244,12 @@ class Toolchain(SimulatedSystem):
         self.assertEqual(self.install(GCC="12").returncode, 0)
         self.assertFalse((self.scripts.parent / "build/use-conda").exists())
 
+    def test_a_build_refuses_older_tools_in_spite_of_given_programs(self) -> None:
+        (self.system / "nproc").symlink_to(shutil.which("nproc"))
+        refused = self.run_script("build", GCC="12", DISTRIKV_BIN="programs")
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("but c++ is GCC 12", refused.stderr)
+
     def test_a_build_folder_is_deleted_only_if_an_older_gcc_made_it(self) -> None:
         for tool in "grep", "nproc", "touch":
             (self.system / tool).symlink_to(shutil.which(tool))
