@@ -62,7 +62,7 @@ class BesideABadShard(SystemTest):
         self.nodes.kill("c", "d")
         key, target = f"/v1/kv/{self.tags['bad']}", f"/v1/kv?prefix={self.tags['bad']}"
         eventually(lambda: b"writes are refused" in self.nodes.http("a", "PUT", key, b"v").body, "the shard refuses writes")
-        self.assertEqual(self.nodes.http("a", "DELETE", target).status, 503)
+        self.assertIn(self.nodes.http("a", "DELETE", target).status, (503, 504))  # 504: a retry was in flight at the deadline
         waiting = self.send(CROWD, "DELETE", target)
         self.assert_scans_overtake(waiting)
         partial = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B").json()
