@@ -140,6 +140,13 @@ class ChosenPoints(Case):
                     pass
                 self.check_nothing_is_renewed()
 
+    def test_a_connection_that_never_got_an_owner_does_not_stop_the_client(self) -> None:
+        for function in 50 * ("Dialer._try_next", "Connection.__init__"):  # it is a race with libzmq's thread
+            with distrikv.Client(timeout=PATIENCE_S) as client:
+                self.signal_in(function, "return")
+                self.assertRaises(SoftLimit, client.get, "none")
+                self.assertIsNone(client.get("none"))
+
     def test_a_plain_lock_that_stays_held_at_an_edge_gives_a_warning(self) -> None:
         until = time.monotonic() + PATIENCE_S
         with self.assertLogs("distrikv", "WARNING") as logs:
