@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(distrikv VERSION 0.9.0 LANGUAGES CXX
+project(distrikv VERSION 0.10.0 LANGUAGES CXX
         DESCRIPTION "A distributed key-value store: actors over ZeroMQ, LMDB on disk, HTTP at the door")
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)

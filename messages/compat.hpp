@@ -96,9 +96,6 @@ inline void add_zone(rpc::Control& command, const std::string& name) {
 inline constexpr std::uint64_t kAsksForHealth = std::uint64_t{1} << 55;
 /// With kAsksForHealth, it also asks for NodeState::copies.
 inline constexpr std::uint64_t kAsksForSizes = std::uint64_t{1} << 53;
-/// With these, 0.8.0 asks for the topology formats 5 to 9, also in peer::RegisterPoll::request. A node that
-/// reads them clears them in its answer.
-inline constexpr std::uint64_t kFormatQuestions = std::uint64_t{0b1101101} << 54;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping.
 inline constexpr std::uint64_t kRevokedLease = 0;

@@ -20,7 +20,7 @@ struct ReleaseNumber {
 };
 
 /// Older programs may not run beside this one. Their stored data still opens.
-inline constexpr ReleaseNumber kOldestSupportedRelease{{0, 8, 0}};
+inline constexpr ReleaseNumber kOldestSupportedRelease{{0, 9, 0}};
 
 /// Reads "MAJOR.MINOR.PATCH", and ignores a suffix such as "-rc1".
 std::optional<ReleaseNumber> parse_release(std::string_view text);

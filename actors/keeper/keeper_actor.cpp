@@ -96,8 +96,8 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
 }
 
 void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from, Effects&) {
-  answer(from, peer::RegisterState{message.process, message.request & ~compat::kFormatQuestions,
-                                   identity(), state_.accepted, topology_unless(message.known)});
+  answer(from, peer::RegisterState{message.process, message.request, identity(), state_.accepted,
+                                   topology_unless(message.known)});
   if (message.known == chosen_.ballot) polled_by_.insert(from.node);
   if (from.node == self_.node && ++own_polls_ % kSilentPolls == 0) inform_silent_nodes();
 }
@@ -149,10 +149,10 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
 
 void KeeperActor::describe_node(const peer::NodeQuery& message, const Address& from, TimePoint now,
                                 Effects& out) {
-  const std::uint64_t request = message.request & ~compat::kFormatQuestions;
-  peer::NodeState state{message.process, request, state_.incarnation};
-  if ((request & compat::kAsksForHealth) != 0 && options_.health) state.health = options_.health(now);
-  if (state.health && (request & compat::kAsksForSizes) != 0 && options_.copy_sizes) state.copies = options_.copy_sizes();
+  peer::NodeState state{message.process, message.request, state_.incarnation};
+  if ((message.request & compat::kAsksForHealth) != 0 && options_.health) state.health = options_.health(now);
+  if (state.health && (message.request & compat::kAsksForSizes) != 0 && options_.copy_sizes)
+    state.copies = options_.copy_sizes();
   // The incarnation is on disk already, so only a keeper that cannot save waits for the turn's end.
   if (retry_at_ == kNever) return out.send(from, std::move(state));
   answers_.emplace_back(from, std::move(state));
