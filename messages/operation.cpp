@@ -92,10 +92,19 @@ OperationResult too_large_for_one_reply() {
   return {};
 }
 
+Result<void> check_not_timestamp(std::uint64_t ttl_ms) {
+  constexpr std::uint64_t kDayMs = std::uint64_t{24} * 60 * 60 * 1000;
+  constexpr std::uint64_t kFiftyYearsMs = 18'263 * kDayMs;
+  constexpr std::uint64_t kNinetyNineYearsMs = 99 * (365 * kDayMs);
+  if (ttl_ms <= kFiftyYearsMs || ttl_ms >= kNinetyNineYearsMs) return {};
+  return Error{Errc::bad_request, "the TTL is longer than 50 years. Is it a timestamp? Give the time from now"};
+}
+
 Result<Ttl> parse_ttl(std::string_view text) {
   if (text == "forever") return Ttl{};
   if (text == "keep") return Ttl{Ttl::Kind::keep};
   const auto ms = static_cast<std::uint64_t>(parse_duration(text).value_or(std::chrono::milliseconds()).count());
+  if (auto checked = check_not_timestamp(ms); !checked) return checked.error();
   if (ms > 0 && ms <= kMaxTtlMs) return Ttl{Ttl::Kind::limited, ms};
   return Error{Errc::bad_request,
                "the TTL must be 'forever', 'keep', or a duration with ms, s, m, h or d, such as 30s or 1h30m, of "

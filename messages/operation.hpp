@@ -44,6 +44,10 @@ struct Ttl {
 /// A hundred years.
 inline constexpr std::uint64_t kMaxTtlMs = std::uint64_t{36'525} * 24 * 60 * 60 * 1000;
 
+/// Refuses a TTL that a user has given if it is above 50 years and below 99, because that is probably a Unix
+/// time. A century is the usual way to say "never". Stored records may have any TTL up to kMaxTtlMs.
+Result<void> check_not_timestamp(std::uint64_t ttl_ms);
+
 /// One row of the operation table. The table drives the rpc encoding, validation, HTTP routes, batches,
 /// metric labels and retries. Only the executor (actors/execution) knows what an operation does.
 struct OperationKind {
