@@ -279,9 +279,6 @@ bool is_complete(const Control& control) {
     case ControlAction::stop_moves:
     case ControlAction::raise_epochs:
     case ControlAction::set_min_in_sync:
-    case ControlAction::enable_transactions:
-    case ControlAction::enable_resilience:
-    case ControlAction::enable_all:
     case ControlAction::rebuild_keepers:
     case ControlAction::set_quota:
     case ControlAction::remove_quota:

@@ -84,7 +84,7 @@ struct Scan {
 };
 
 /// What an operator wants. The first three concern one shard's primary; the others, the cluster's layout and
-/// which shard has which slots, and are asked of any node.
+/// which shard has which slots, and are asked of any node. The numbers 25, 26 and 30 are retired.
 enum class ControlAction : std::uint8_t {
   hand_over = 1,  ///< asked of the primary's node: to hand over to an in-sync replica
   promote = 2,    ///< asked of a copy's node: to make that copy primary, in sync or not
@@ -112,12 +112,9 @@ enum class ControlAction : std::uint8_t {
   raise_epochs = 22,         ///< raises the topology version to at least `amount`, and starts new epochs
   set_zone = 23,             ///< `node` is in the zone that `names` holds, or in none if that is empty
   set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included; 0: the default
-  enable_transactions = 25,  ///< refused
-  enable_resilience = 26,    ///< refused
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
-  enable_all = 30,           ///< does nothing until there is a format above 9
   set_healing = 31,          ///< healing starts after `amount` ms, or never if that is 0; ends a pause
   pause_healing = 32,        ///< for `amount` ms from now; 0 ends the pause
   drain_node = 33,           ///< `node` gives up its primaries, and gets no new ones and no new copies

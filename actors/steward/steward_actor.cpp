@@ -31,8 +31,7 @@ constexpr std::uint64_t kAsksForFacts = compat::kAsksForHealth | compat::kAsksFo
 bool needs_survey(rpc::ControlAction action) {
   using enum rpc::ControlAction;
   if (rpc::concerns_healing(action)) return action == rebalance_copies;
-  return action != raise_epochs && action != enable_all && !rpc::concerns_quotas(action) &&
-         !rpc::concerns_users(action);
+  return action != raise_epochs && !rpc::concerns_quotas(action) && !rpc::concerns_users(action);
 }
 
 bool has_last_copy(const Topology& topology, NodeId node) {

@@ -16,7 +16,7 @@ constexpr std::pair<const char*, const char*> kHelpSections[] = {
      "get set del ttl touch incr batch scan count del-all usage watch import export lock lease queue"},
     {"Cluster commands",
      "status slow top topology node shard rebalance heal failover min-in-sync quota compact compression "
-     "enable dev"},
+     "dev"},
     {"Security commands", "credentials user"},
     {"Backup and recovery commands",
      "backup restore restore-lost undo history verify check export-set-aside"},

@@ -232,8 +232,6 @@ class RollingUpgrade : public testing::TestWithParam<std::size_t> {
       cluster.expect_all_served();
       cluster.expect_types_through(node);
     }
-    const Finished enabled = cluster.distrikv(program("distrikv"), {"enable", "--timeout", "30"});
-    ASSERT_EQ(enabled.code, 0) << enabled.err;
     cluster.set_node_program(cluster.released("distrikvd"));
     for (std::size_t i = 0; i < kReleasedNodes.size(); ++i) {
       const std::string& node = kReleasedNodes[(GetParam() + i) % kReleasedNodes.size()];

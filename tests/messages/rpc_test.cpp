@@ -385,7 +385,6 @@ TEST(Rpc, TheRequestsOfFormatEightHaveTheirDocumentedBytes) {
   EXPECT_TRUE(decoded("96010259000096c3c3c2c3c3c3").reads_format_8);
   EXPECT_TRUE(decoded("96010359000096c3c2c3c2c3c3").reads_format_8);
   EXPECT_TRUE(decoded("96010359000097c3c2c3c2c3c3c3").only_quotas);
-  EXPECT_EQ(decoded("960104590000961ea0a09000c2").control->action, rpc::ControlAction::enable_all);
   EXPECT_EQ(decoded("9601045900009711a0a09000c295a1750090c400a0").control->user.expires_at_s, 0U);
   EXPECT_EQ(decoded("9601045900009711a0a09000c296a1750090c400a0cef4865700").control->user.expires_at_s, 4'102'444'800U);
 }

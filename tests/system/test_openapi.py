@@ -211,7 +211,7 @@ class OpenApiTest(SystemTest):
         for method, target in self.examples():
             if target.startswith(("/v1/kv/", "/get", "/delete")):
                 self.send("PUT", "/v1/kv/k", b"1")
-            changes_layout = re.match("/v1/(nodes|copies|keepers|shards|min-in-sync|enable|heal|compression|drains|rebalance)", target)
+            changes_layout = re.match("/v1/(nodes|copies|keepers|shards|min-in-sync|heal|compression|drains|rebalance)", target)
             self.expect(None, method, target + ("&dry-run" if changes_layout else "&to=a" if "failover" in target else ""))
 
     def check_outage(self):

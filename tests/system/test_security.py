@@ -62,7 +62,7 @@ class SecurityTest(SystemTest):
             refused = cluster.cli(*command, credentials=cluster.folder / "reader.json")
             self.assertEqual(refused.returncode, 2, refused)
             self.assertIn("forbidden", refused.stderr)
-        for line in "quota set a 1MiB", "quota remove a", "node zone a z", "enable", "failover s1", "promote s1 --to a", "rebuild-keepers":
+        for line in "quota set a 1MiB", "quota remove a", "node zone a z", "failover s1", "promote s1 --to a", "rebuild-keepers":
             self.assertIn("needs the role admin", cluster.cli(*line.split(), credentials=cluster.folder / "reader.json").stderr, line)
 
     def test_an_idempotency_key_belongs_to_its_user_on_every_path(self):

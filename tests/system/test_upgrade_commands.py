@@ -1,4 +1,4 @@
-"""What remains of `enable`, what has replaced its forms, and what a node refuses as too old or too new."""
+"""The default of `min-in-sync`, and what a node refuses as too old or too new."""
 
 import ctypes
 import struct
@@ -8,7 +8,6 @@ import msgpack
 import zmq
 from distrikv import protocol
 from nodes import PATIENCE_S, Cluster, eventually
-from redundancy import newest_topology
 from released_data import KEEPER_HEADER_BYTES, files_in
 from system_test import SystemTest
 
@@ -27,18 +26,6 @@ def in_format_10(topology: bytes) -> bytes:
 
 
 class Commands(SystemTest):
-    def test_enable_succeeds_and_changes_nothing_even_with_a_node_down(self) -> None:
-        cluster = self.cluster({"s1": "a"})
-        cluster.wait_healthy()
-        cluster.kill("c")
-        before = newest_topology(cluster)
-        self.succeeds(cluster.cli("enable", "--timeout=60"))
-        self.assertEqual(cluster.http("a", "PUT", "/v1/enable").status, 200)
-        for form in "transactions", "resilience":
-            self.assertEqual(cluster.cli("enable", form).returncode, 2)
-            self.assertEqual(cluster.http("a", "PUT", f"/v1/enable/{form}").status, 404)
-        self.assertEqual(newest_topology(cluster), before)
-
     def test_min_in_sync_returns_to_its_default_as_status_advises(self) -> None:
         def await_advice(is_given: bool) -> None:
             cluster.wait_healthy()

@@ -102,18 +102,11 @@ class LastRelease(RollingTest):
         self.run_cli(cluster, "backup", backup)
         self.assertEqual(self.run_cli(cluster, "incr", "key"), "2\n")
         self.assertEqual(self.run_cli(cluster, "lock", "lock", "--", "echo", "held"), "held\n")
-        for command in "enable", "shard weigh s1 2", "failover s1 --to c":
+        for command in "shard weigh s1 2", "failover s1 --to c":
             self.run_cli(cluster, *command.split())
         self.run_cli(cluster, "restore", backup, "--prefix=key", "--overwrite", "--yes")
         self.assertEqual(self.run_cli(cluster, "scan", "key"), "key\t1\n")
         self.run_cli(cluster, "verify")
-
-    def test_the_released_cli_learns_what_has_replaced_enable_resilience(self) -> None:
-        cluster = self.cluster({"s1": "a"}, "a")
-        cluster.programs = self.released
-        refused = cluster.cli("enable", "resilience")
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertRegex(refused.stderr, "no longer exists.*distrikv min-in-sync default")
 
     def test_the_released_typescript_client_uses_new_nodes(self) -> None:
         if not shutil.which("node"):

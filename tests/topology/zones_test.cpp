@@ -117,14 +117,6 @@ TEST_F(ZonePlan, ThreeCopiesNeedTwoUnlessAnOperatorSaysOne) {
   EXPECT_EQ(needed(), 1U) << "adding a copy must not stop the writes of a lone primary";
 }
 
-TEST_F(ZonePlan, EnableChangesNothingAndItsOldFormsAreRefused) {
-  using enum rpc::ControlAction;
-  EXPECT_FALSE(next_step(now_, {enable_all, "", ""}, answering_)->change);
-  for (const auto action : {enable_transactions, enable_resilience})
-    EXPECT_TRUE(
-        next_step(now_, {action, "", ""}, answering_).error().message.ends_with("min-in-sync default"));
-}
-
 TEST(Zones, AnExplicitMinInSyncOfOneIsKeptAndLeavesTheClusterId) {
   const Topology plain = *parse_topology(zoned_file(""), "file");
   const Topology one = *parse_topology(zoned_file("min_in_sync = 1"), "file");

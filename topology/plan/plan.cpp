@@ -587,15 +587,6 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::compression_on:
     case rpc::ControlAction::compression_off:
       return set_compression(topology, command.action == rpc::ControlAction::compression_on);
-    case rpc::ControlAction::enable_transactions:
-    case rpc::ControlAction::enable_resilience:
-      // Not bad_request, which the CLI of 0.8.0 takes for the answer of an older node.
-      return Error{
-          Errc::wrong_version,
-          "this form of enable no longer exists, because all features are on. To undo min-in-sync 1, "
-          "run a distrikv of 0.9.0 or later: distrikv min-in-sync default"};
-    case rpc::ControlAction::enable_all:
-      return Step{};  // no format is newer than the one that the register raises by itself
     case rpc::ControlAction::set_quota:
     case rpc::ControlAction::remove_quota:
       return next_quota_step(topology, command);

@@ -1,4 +1,4 @@
-// `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal` and
+// `distrikv node`, `shard`, `rebalance`, `min-in-sync` and the settings of `heal` and
 // `compression`. Each builds a control request for change_layout().
 
 #include "gateway/cli/cluster/await_copy.hpp"
@@ -245,8 +245,6 @@ constexpr LayoutKind kLayoutKinds[] = {
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
      "Refuse writes to a shard that has fewer than N copies in sync",
      "distrikv min-in-sync 2\ndistrikv min-in-sync default\n"},
-    {nullptr, "enable", rpc::ControlAction::enable_all, [](Usage&, LayoutInput&) {},
-     "End an upgrade that needs a new format; this release has none", "distrikv enable\n"},
 };
 
 class LayoutCommand final : public Command {

@@ -129,7 +129,6 @@ Route job_route(std::string_view path, std::vector<std::string_view> methods) {
       {"/v1/heal/pause", {"PUT", "DELETE"}, kAdmins, handle_layout<read_heal_pause>},
       {"/v1/compression", {"PUT", "DELETE"}, kAdmins, handle_layout<read_compression>},
       {"/v1/min-in-sync", {"PUT", "DELETE"}, kAdmins, handle_layout<read_min_in_sync>},
-      {"/v1/enable", {"PUT"}, kAdmins, handle_layout<read_enable_all>},
       {"/v1/shards/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_shard>},
       {"/v1/rebalance", {"POST"}, kAdmins, handle_layout<read_rebalance>},
       {"/v1/users", {"GET", "HEAD"}, kAdmins, handle_show_users},

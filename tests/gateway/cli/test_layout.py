@@ -75,7 +75,6 @@ class LayoutTest(ScriptedTest):
                 (["shard"], "the commands of shard are add"), (["node", "ad"], 'unknown command "ad"'),
                 (["put", "k", "v"], 'did you mean "set"'), (["delete", "k"], 'did you mean "del"'), (["stauts"], 'did you mean "status"'),
                 (["user", "delete", "u"], 'did you mean "remove"'), (["help", "gte"], 'did you mean "get"'), (["xyzzy"], "the commands are get"),
-                (["enable", "resilience"], "not expected"),
                 (["heal", "after"], "DURATION is required"), (["heal", "after", "0s"], "from 1s to 30d"), (["heal", "after", "10"], "units"),
                 (["heal", "of"], "not expected"), (["heal", "off", "after", "1m"], "not expected"),
                 (["rebalance", "--copies", "--stop"], "excludes"), (["compression", "enable"], "the commands of compression are on, off"),
@@ -102,7 +101,6 @@ class LayoutTest(ScriptedTest):
         self.expect(self.distrikv("--topology", "help", "restore", ask=()), 2, "DIR is required")
 
     def test_enable_takes_dry_run(self):
-        self.assertEqual(self.asked("enable", "--dry-run"), [30, "", "", [], 0, True])
 
     def test_a_wrong_option_is_named_once(self):
         self.assertEqual(self.distrikv("set", "a", "1", "--ttl", "").stderr.count(b"--ttl"), 1)

@@ -200,11 +200,6 @@ Result<rpc::Control> read_min_in_sync(const Request& request, const Target& targ
   return command;
 }
 
-Result<rpc::Control> read_enable_all(const Request&, const Target& target, const std::string&,
-                                     Parameters& parameters) {
-  return read_action(rpc::ControlAction::enable_all, target, parameters);
-}
-
 Result<rpc::Control> read_compression(const Request& request, const Target& target, const std::string&,
                                       Parameters& parameters) {
   using enum rpc::ControlAction;

@@ -9,8 +9,8 @@ namespace dkv::http {
 /// Adds the query to `parameters`, and returns the command. `name`: see Context. Errors: bad_request.
 using ReadLayout = Result<rpc::Control>(const Request& request, const Target& target, const std::string& name,
                                         Parameters& parameters);
-ReadLayout read_node, read_copy, read_shard, read_rebalance, read_keepers, read_min_in_sync, read_enable_all,
-    read_heal, read_heal_pause, read_drain, read_compression;
+ReadLayout read_node, read_copy, read_shard, read_rebalance, read_keepers, read_min_in_sync, read_heal,
+    read_heal_pause, read_drain, read_compression;
 
 Answer change_layout(const Context& context, const Request& request, const Target& target, ReadLayout& read);
 

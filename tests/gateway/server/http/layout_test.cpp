@@ -33,7 +33,6 @@ TEST_F(LayoutPaths, NameNodesCopiesAndKeepers) {
   expect("PUT", "/v1/nodes/pune?zone=west", {ControlAction::set_zone, "", "pune", {"west"}, 0});
   expect("PUT", "/v1/nodes/pune?zone=", {ControlAction::set_zone, "", "pune", {}, 0});
   expect("PUT", "/v1/shards/pune?auto=true", {ControlAction::add_shard, "pune", "", {}, 0});
-  expect("PUT", "/v1/enable", {ControlAction::enable_all, "", ""});
   expect("DELETE", "/v1/min-in-sync", {ControlAction::set_min_in_sync, "", ""});
   expect("PUT", "/v1/min-in-sync?copies=2", {ControlAction::set_min_in_sync, "", "", {}, 2});
 }

@@ -170,7 +170,7 @@ class OpenApi : public SecureServerTest {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
            path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/") ||
            path.starts_with("/v1/drains/") || path.starts_with("/v1/heal") || path == "/v1/min-in-sync" ||
-           path.starts_with("/v1/enable") || path.starts_with("/v1/quotas") || path == "/v1/compression";
+           path.starts_with("/v1/quotas") || path == "/v1/compression";
   }
   /// Some requests can do without, but not those with all other parameters.
   static bool is_needed_with_others(const std::string& name) {
