@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "gateway/cli/cluster/usable_space.hpp"
+#include "gateway/cli/data/spared_queues.hpp"
 #include "gateway/cli/restore/setting_differences.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
@@ -132,12 +133,6 @@ void RestoreCheck::check_keys(const RestoreForecast& forecast) {
 
 void RestoreCheck::check_queues(backup::PointInfo point, const QueueKeys& queues) {
   if (queues.count == 0) return;
-  std::string names;
-  for (std::string name : queues.bases) {
-    name.resize(name.rfind('}'));
-    std::erase(name, '{');
-    names += (names.empty() ? "" : ", ") + printable(name);
-  }
   const std::string& folder = settings_.folder;
   std::string words = "restore " + quoted_for_shell(folder.starts_with('-') ? "./" + folder : folder) +
                       " --prefix=" + quoted_for_shell(queues.bases.front()) + " --point " +
@@ -147,7 +142,7 @@ void RestoreCheck::check_queues(backup::PointInfo point, const QueueKeys& queues
   if (settings_.overwrites) words += settings_.is_exact ? " --exact" : " --overwrite";
   add("queues_left_out", std::to_string(queues.count) +
                              " keys of job queues are left alone, because finished jobs would run again: " +
-                             names + (queues.has_more_queues ? ", ..." : "") +
+                             list_queues(queues) +
                              ". To restore all, add --with-queues. For the first alone, run: " +
                              cluster_command(words, job_.options));
 }

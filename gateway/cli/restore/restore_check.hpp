@@ -6,10 +6,10 @@
 #include <string>
 
 #include "gateway/cli/data/key_group.hpp"
-#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/common/diagnosis/cluster_view.hpp"
 #include "gateway/recovery/restore/space_forecast.hpp"
+#include "gateway/text/queue_keys.hpp"
 
 namespace dkv::cli {
 

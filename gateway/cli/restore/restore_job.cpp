@@ -5,10 +5,10 @@
 
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
-#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/recovery/restore/lmdb_scratch.hpp"
+#include "gateway/text/queue_keys.hpp"
 #include "messages/retry.hpp"
 #include "messages/try.hpp"
 #include "topology/lineage.hpp"
@@ -42,8 +42,7 @@ bool RestoreSettings::selects(const Topology& target, std::string_view key) cons
 }
 
 bool RestoreSettings::spares_queue_of(std::string_view key) const {
-  // A prefix names the queue even without its last slash.
-  return !includes_queues && queue_base_of(key).size() > (prefix ? prefix->size() : 0) + 1;
+  return QueueRule{prefix ? std::string_view(*prefix) : "", after, before, includes_queues}.spares(key);
 }
 
 Result<int> run_restore_job(const RestoreSettings& settings, const GlobalOptions& options,

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "gateway/cli/data/key_group.hpp"
-#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/undo_file.hpp"
 #include "gateway/recovery/backup/scratch.hpp"
 #include "gateway/recovery/restore/space_forecast.hpp"
+#include "gateway/text/queue_keys.hpp"
 
 namespace dkv::cli {
 

@@ -73,8 +73,8 @@ class HttpAccess : public SecureServerTest {
     }
     for (const std::string target :
          {"/v1/nodes/pune", "/v1/copies/delhi/pune", "/v1/keepers", "/v1/shards/pune", "/v1/rebalance",
-          "/v1/failover/delhi", "/v1/min-in-sync", "/v1/users", "/v1/users/nobody",
-          "/v1/drains/pune", "/v1/heal", "/v1/heal/pause", "/v1/compression"}) {
+          "/v1/failover/delhi", "/v1/min-in-sync", "/v1/users", "/v1/users/nobody", "/v1/drains/pune",
+          "/v1/heal", "/v1/heal/pause", "/v1/compression"}) {
       if (route.is_prefix() ? target.starts_with(path) : target == path)
         return {{target, "admin", "operator"}};
     }
