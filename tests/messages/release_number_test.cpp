@@ -12,9 +12,9 @@ bool is_unsupported(const char* version) {
 }
 
 TEST(ReleaseNumber, ComparesAsNumbers) {
-  for (const char* version : {"0.8.0", "0.8.1", "0.10.0", "1.0.0", "0.9.0-rc1", DKV_VERSION})
+  for (const char* version : {"0.9.0", "0.9.1", "0.10.0", "1.0.0", "0.10.0-rc1", DKV_VERSION})
     EXPECT_FALSE(is_unsupported(version)) << version;
-  for (const char* version : {"0.1.0", "0.7.0", "0.7.1", "0.7.10"})
+  for (const char* version : {"0.1.0", "0.8.0", "0.8.1", "0.8.10"})
     EXPECT_TRUE(is_unsupported(version)) << version;
 }
 

@@ -1,4 +1,4 @@
-"""A new node never upgrades the data beside a node from before 0.8.0, and `status` names such a node."""
+"""A new node never upgrades the data beside a node from before 0.9.0, and `status` names such a node."""
 
 import contextlib
 import json
@@ -14,7 +14,7 @@ from nodes import Cluster, eventually
 from released_data import NODES, RELOCATABLE, ReleasedDataTest, expected_records, files_in, records_of, stored_format
 
 # Recorded from the released programs, less their shards.
-STATUS_FIELDS_KNOWN = {"0.4.0": 6, "0.7.0": 8}
+STATUS_FIELDS_KNOWN = {"0.4.0": 6, "0.8.0": 8}
 REFUSAL = [3, "the rpc request is malformed, or has an operation that this release lacks: see messages/README.md"]
 DETAILS = [["off", ["http", "rpc", "events", "peer", "watch"], 0, b"", []], [], [0, False, 604800000, [], [1 << 38, 1 << 36, []]],
            [], [], [], [], [], [[], 0, 0, 0, 0, 0], [], []]
@@ -52,7 +52,7 @@ def old_node(cluster: Cluster, node: str, release: str, name: str = "") -> Itera
 
 
 def warning_about(cluster: Cluster, node: str) -> str:
-    return f"waiting for the nodes of releases before 0.8.0 to stop: node {node} at {cluster.rpc(node)} runs 0.4.0."
+    return f"waiting for the nodes of releases before 0.9.0 to stop: node {node} at {cluster.rpc(node)} runs 0.4.0."
 
 
 class Guard(ReleasedDataTest):
@@ -109,9 +109,9 @@ class Guard(ReleasedDataTest):
         cluster.wait_healthy()
         cluster.kill("c")
         with old_node(cluster, "c", "0.4.0"):  # it refuses the detailed request
-            eventually(lambda: outdated() == ["Node c runs an unsupported release: one before 0.8.0."], "status names c")
+            eventually(lambda: outdated() == ["Node c runs an unsupported release: one before 0.9.0."], "status names c")
             cluster.stop("b")
             cluster.start("b")
             cluster.wait_ready("b")  # the guard is only for older formats
-        with old_node(cluster, "c", "0.7.0"):
-            eventually(lambda: outdated() == ["Node c runs an unsupported release: 0.7.0."], "status names its release")
+        with old_node(cluster, "c", "0.8.0"):
+            eventually(lambda: outdated() == ["Node c runs an unsupported release: 0.8.0."], "status names its release")

@@ -381,7 +381,7 @@ TEST_F(PeerPortInput, IgnoresASenderThatNamesNoProcess) {
   RawSocket nameless(zmq::socket_type::dealer, test_.node().peer);
   for (const peer::Body& body : {peer::Body(peer::Identity{}), peer::Body(some_ack())})
     ASSERT_TRUE(nameless.send({peer::encode({kTwo, test_.topology->id, body})}));
-  EXPECT_TRUE(eventually([&] { return test_.logged("node 2 runs a release before 0.8.0"); }));
+  EXPECT_TRUE(eventually([&] { return test_.logged("node 2 runs a release before 0.9.0"); }));
   EXPECT_TRUE(eventually([&] { return test_.world.counters().peer_refused == 2; }));
   EXPECT_TRUE(got_->now().empty());
   expect_it_still_listens();

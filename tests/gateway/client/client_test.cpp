@@ -247,7 +247,7 @@ TEST(Client, ARefusedStatusRequestMeansAnUnsupportedRelease) {
   });
   const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
   ASSERT_FALSE(status);
-  EXPECT_EQ(status.error().message, cluster.node.endpoint() + " runs a release before 0.8.0; upgrade it");
+  EXPECT_EQ(status.error().message, cluster.node.endpoint() + " runs a release before 0.9.0; upgrade it");
   EXPECT_EQ(cluster.node.requests(), 1);
 }
 

@@ -376,16 +376,16 @@ TEST_F(Diagnose, ADiskThatIsAlmostFullIsAWarning) {
 
 TEST_F(Diagnose, MixedReleasesAreANotice) {
   look("");
-  for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.8.0" : "0.10.0";
+  for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.9.0" : "0.10.0";
   const std::string notices = list(diagnose(view_, 0).lines(Severity::notice));
-  expect_words(notices, {"0.8.0 on c; 0.10.0 on a, b, d and e"});
+  expect_words(notices, {"0.9.0 on c; 0.10.0 on a, b, d and e"});
   EXPECT_TRUE(problems_of(view_).empty());
 }
 
 TEST_F(Diagnose, AnUnsupportedReleaseIsAProblem) {
   look("");
-  node('c').version = "0.7.0";
-  expect_one_problem({"node c runs an unsupported release: 0.7.0."});
+  node('c').version = "0.8.0";
+  expect_one_problem({"node c runs an unsupported release: 0.8.0."});
 }
 
 TEST_F(Diagnose, WhicheverNodesAreDownTheyAreOneShortFinding) {
