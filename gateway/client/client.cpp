@@ -88,6 +88,8 @@ client::Dispatcher& Client::dispatcher() {
 }
 
 OperationResult Client::run(const Operation& operation, CallOptions options) {
+  if (auto checked = check_not_timestamp(operation.ttl.ms); !checked)
+    return OperationResult::failed(checked.error().code, checked.error().message);
   return std::move(execute({&operation, 1}, std::move(options)).front());
 }
 

@@ -80,6 +80,7 @@ void Transaction::remove(std::string_view key) { add({OpCode::remove, key, {}});
 void Transaction::add(const Operation& operation) {
   if (operation.code == OpCode::get && !failure_)
     failure_ = Error{Errc::bad_request, "add() takes writes and checks; read with get() or scan()"};
+  if (auto checked = check_not_timestamp(operation.ttl.ms); !checked && !failure_) failure_ = checked.error();
   Operation& copy = buffered_.emplace_back(operation);
   for (std::string_view* text : {&copy.key, &copy.value, &copy.content_type, &copy.condition.value})
     *text = keep(*text);

@@ -20,8 +20,8 @@ type Callback<T = void> = (error: unknown, result?: T) => void;
 
 const DEFAULT_PREFIX = "express-session/";
 const DEFAULT_TTL_MS = 86_400_000;
-/** Nodes take no TTL above 100 years, but a cookie that should last for ever may ask for one. */
-const LONGEST_TTL_MS = 100 * 365 * 86_400_000;
+/** Nodes take a longer TTL for a timestamp, but a cookie that should last for ever may ask for one. */
+const LONGEST_TTL_MS = 50 * 365 * 86_400_000;
 
 /** Without a callback an error is dropped, because an unhandled rejection would end the application. */
 function report<T>(callback: Callback<T> | undefined, work: () => Promise<T>): void {

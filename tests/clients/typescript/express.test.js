@@ -24,6 +24,7 @@ test("a session expires with its cookie, or after ttlMs", async () => {
   await store.set("cookie", sessionFor(2 * HOUR_MS));
   await store.set("default", sessionFor(null));
   await store.set("forever", sessionFor(1e13));
+  await store.set("year 2100", sessionFor(73 * 365 * 24 * HOUR_MS));
   await storeOf({ ttlMs: HOUR_MS }).set("option", sessionFor(null));
   assert.deepEqual(await Promise.all(["cookie", "default", "option"].map((id) => hoursLeft(`express-session/${id}`))), [2, 24, 1]);
   await store.set("cookie", sessionFor(-1));

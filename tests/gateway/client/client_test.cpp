@@ -213,6 +213,16 @@ TEST(Client, RefusesABadKeyItselfAndServesItsNeighbours) {
   EXPECT_EQ(client.put("k", std::string(kMaxValueBytes + 1, 'v')).error().code, Errc::too_large);
 }
 
+TEST(Client, RefusesAUnixTimeAsATtl) {
+  OneNode cluster;
+  Client client(seeded(cluster.node));
+  const Ttl timestamp{Ttl::Kind::limited, 1'799'000'000'000};
+  EXPECT_EQ(client.put("k", "v", {}, timestamp).error().code, Errc::bad_request);
+  EXPECT_EQ(client.touch("k", timestamp).error().code, Errc::bad_request);
+  EXPECT_EQ(cluster.node.requests(), 0);
+  EXPECT_TRUE(client.put("k", "v", {}, {Ttl::Kind::limited, kMaxTtlMs}));
+}
+
 TEST(Client, FinishesAnEmptyBatchAtOnce) {
   Client client({.seeds = {}});
   EXPECT_TRUE(client.execute({}).empty());

@@ -786,6 +786,15 @@ class ClientTest(FakeNodeTest):
             client.get("n")
             self.assertEqual(node.names[-1], (0, 0))
 
+    def test_a_unix_time_is_refused_as_a_ttl(self):
+        year = 365 * 86_400
+        for make in (lambda ttl: distrikv.put("k", "v", ttl=ttl), lambda ttl: distrikv.touch("k", ttl),
+                     lambda ttl: distrikv.increment("k", ttl=ttl)):
+            for ttl in 1_799_000_000, 1_799_000_000.5, 51 * year, 98 * year:
+                self.assertRaisesRegex(ValueError, "timestamp", make, ttl)
+            for ttl in 50 * year, 99 * year, 100 * year:
+                make(ttl)
+
     def test_a_name_of_the_callers_is_the_same_in_every_process(self):
         node = self.node()
         for _ in range(2):
