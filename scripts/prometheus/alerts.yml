@@ -258,6 +258,7 @@ groups:
           runbook: findings.md#distrikvqueuestayspaused
 
       # The count would miss a death while other jobs are revived, or beyond its limit. So a death is new if none as late was known an hour ago.
+      # While the list is incomplete, only a firing alert keeps its last count. Otherwise a failover would bring back deleted jobs.
       - alert: DistrikvNewDeadJobs
         expr: |
           max by (job, queue) (distrikv_queue_dead_jobs
