@@ -1,5 +1,6 @@
 """One bad shard or node does not delay or fail the work of the others."""
 
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -7,7 +8,9 @@ import pathlib
 import select
 import tempfile
 import time
+import urllib.parse
 
+import distrikv
 from named_machines import NamedMachines, isolate, system
 from nodes import PATIENCE_S, connect, eventually
 from slow_link import RPC_PORT, SlowLink
@@ -62,7 +65,7 @@ class BesideABadShard(SystemTest):
         self.nodes.kill("c", "d")
         key, target = f"/v1/kv/{self.tags['bad']}", f"/v1/kv?prefix={self.tags['bad']}"
         eventually(lambda: b"writes are refused" in self.nodes.http("a", "PUT", key, b"v").body, "the shard refuses writes")
-        self.assertIn(self.nodes.http("a", "DELETE", target).status, (503, 504))  # 504: a retry was in flight at the deadline
+        self.assertEqual(self.nodes.http("a", "DELETE", target).status, 503)
         waiting = self.send(CROWD, "DELETE", target)
         self.assert_scans_overtake(waiting)
         partial = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B").json()
@@ -75,6 +78,24 @@ class BesideABadShard(SystemTest):
         self.nodes.http("a", "PUT", f"/v1/kv/{self.tags['good']}", b"v")
         rest = self.nodes.http("a", "DELETE", f"/v1/kv?prefix=%7B&cursor={partial['cursor']}")
         self.assertEqual(rest.json(), {"deleted": self.shards.count("bad") + 1})
+
+    def test_a_write_that_a_distant_shard_always_refuses_fails_with_a_known_outcome(self):
+        link = self.enterContext(SlowLink())
+        self.start(["b", "c", "d"], link)
+        self.nodes.wait_healthy()
+        self.nodes.kill("c", "d")
+        key = urllib.parse.unquote(self.tags["bad"])
+        with distrikv.Client(self.nodes.rpc("a"), timeout=0.5) as client:
+            eventually(lambda: "writes are refused" in client.execute([distrikv.put(key, "v")])[0].message, "the shard refuses writes")
+        link.round_trip_s = 0.1
+        forwarded = []
+        for _ in range(CROWD):
+            forwarded += self.send(1, "PUT", f"/v1/kv/{self.tags['bad']}")
+            time.sleep(0.01)  # so that their retries are not in step
+        with distrikv.Client(self.nodes.rpc("a")) as client, concurrent.futures.ThreadPoolExecutor(8) as pool:
+            direct = [pool.submit(client.put, key, "v") for _ in range(8)]
+            self.assertEqual({type(put.exception()) for put in direct}, {distrikv.Unavailable})
+        self.assertEqual({connection.getresponse().status for connection in forwarded}, {503})
 
     def test_a_watch_gets_the_present_records_of_a_shard_that_is_only_slow(self):
         link = self.enterContext(SlowLink())

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Iterator
 
 import distrikv
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, Cluster, connect, eventually
 from system_test import SystemTest
 from teams import Team
 
@@ -145,6 +145,25 @@ class Memory(SystemTest):
         self.assertLessEqual(statuses, {200, 503})
         self.assertLess(max(samples), 384 * MIB)
         eventually(lambda: cluster.http("a", "GET", "/v1/kv").status == 200, "a scan gets a page from each shard")
+
+    def test_a_forwarder_keeps_no_abandoned_writes_for_a_frozen_owner(self) -> None:
+        cluster = self.cluster({"s": ["b"]}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "64MiB")
+        value = b"v" * MIB
+
+        def put_and_give_up(writer: int) -> None:
+            for _ in range(12):
+                with contextlib.suppress(*NO_ANSWER), contextlib.closing(connect(f"{cluster.hosts['a']}:8080", 0.2)) as connection:
+                    connection.request("PUT", f"/v1/kv/{writer}", value)
+                    connection.getresponse()
+
+        eventually(lambda: cluster.http("a", "PUT", "/v1/kv/first", value).status < 300, "a forwards writes")
+        cluster.freeze("b")
+        with sampling(cluster, "a") as samples, concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(put_and_give_up, range(16)))
+        self.assertLess(max(samples), 64 * MIB)
+        cluster.thaw("b")
+        eventually(lambda: cluster.http("a", "PUT", "/v1/kv/last", value).status < 300, "a forwards writes again")
 
     def test_batches_that_read_large_values_from_many_shards_stay_near_the_budget(self) -> None:
         cluster = self.cluster({f"s{number}": ["a"] for number in range(8)}, keepers=["a"], start=False)

@@ -36,6 +36,8 @@ constexpr auto kAnswerTimeout = 3s;
 constexpr auto kUnreachableFor = 1s;
 // Further operations wait here and are withdrawn in time, or the node would get every retry when it returns.
 constexpr std::size_t kMaxSentInSilence = 64;
+// Of the requests that a node's own client has given up. No memory budget covers them.
+constexpr std::size_t kMaxAbandonedBytes = std::size_t{2} << 20;
 // Below this size a copy is cheaper than sharing the buffer with libzmq's I/O thread.
 constexpr std::size_t kZeroCopyBytes = std::size_t{16} << 10;
 
@@ -106,6 +108,7 @@ struct Transport::Connection {
   bool has_answered = false;             // ever
   bool is_silent = false;
   std::size_t sent_in_silence = 0;  // on this socket
+  std::size_t abandoned_bytes = 0;  // on this socket, since the node last identified itself
   std::uint64_t newest_answer = 0;
   TransferMeter meter;
   Time next_sample{};
@@ -155,7 +158,7 @@ struct Transport::Connection {
     meter = {};
     membership.reset();
     replace_by.reset();
-    unanswered = sent_in_silence = 0;
+    unanswered = sent_in_silence = abandoned_bytes = 0;
     next_step = reopen_at;
     lost_upto = last_id;
     carried_over.clear();
@@ -204,11 +207,16 @@ struct Transport::Connection {
     }
     if (!is_open) {
       next_step = now;
-    } else if (!unsent.empty() && now >= next_step) {
-      zmq::message_t request = identify_request();
-      if (try_send(request)) next_step = now + kAnswerTimeout;
+    } else if (!unsent.empty()) {
+      identify_if_due(now);
     }
     return true;
+  }
+
+  void identify_if_due(Time now) {
+    if (now < next_step) return;
+    zmq::message_t request = identify_request();
+    if (try_send(request)) next_step = now + kAnswerTimeout;
   }
 
   /// Returns false and keeps the message if there is no connection, or a signal arrived.
@@ -460,6 +468,10 @@ const TransferMeter& Transport::measure(Peer peer) {
 
 void Transport::note_answer(Peer peer, std::uint64_t id) {
   Connection& connection = state_->connections[peer.value];
+  if (id == kIdentifyRequest) {  // the node has read all that was sent before it
+    connection.abandoned_bytes = 0;
+    return;
+  }
   connection.newest_answer = std::max(connection.newest_answer, id);
   connection.is_silent = false;
   connection.meter.on_answer(id, connection.unanswered == 0);
@@ -467,6 +479,21 @@ void Transport::note_answer(Peer peer, std::uint64_t id) {
 
 std::uint64_t Transport::newest_answer(Peer peer) const {
   return state_->connections[peer.value].newest_answer;
+}
+
+void Transport::note_abandoned(Peer peer, std::size_t bytes) {
+  Connection& connection = state_->connections[peer.value];
+  if (connection.spares_silent_node || !connection.socket) return;
+  if (connection.abandoned_bytes >= kMaxAbandonedBytes) return;
+  connection.abandoned_bytes += bytes;
+  if (connection.abandoned_bytes >= kMaxAbandonedBytes) connection.next_step = {};
+}
+
+bool Transport::is_backed_up(Peer peer) {
+  Connection& connection = state_->connections[peer.value];
+  if (connection.abandoned_bytes < kMaxAbandonedBytes || !connection.is_connected()) return false;
+  connection.identify_if_due(Clock::now());
+  return true;
 }
 
 void Transport::note_silence(Peer peer) { state_->connections[peer.value].is_silent = true; }

@@ -100,10 +100,15 @@ class Transport {
   Delivery delivery_of(Peer peer, std::uint64_t id) const;
   /// Samples the connection's traffic. Call it a few times a second while a reply is late.
   const TransferMeter& measure(Peer peer);
-  /// Call it for each reply but that to kIdentifyRequest.
+  /// Call it for each reply.
   void note_answer(Peer peer, std::uint64_t id);
   /// The highest id that note_answer() has got.
   std::uint64_t newest_answer(Peer peer) const;
+  /// A request of this size was sent, and is no longer awaited. ZeroMQ may still hold it.
+  void note_abandoned(Peer peer, std::size_t bytes);
+  /// Whether a node's own client has abandoned so much that it must send the peer no more operations. It
+  /// asks the peer to identify itself, and the answer shows that all has been read.
+  bool is_backed_up(Peer peer);
   /// A request has timed out. The peer is_silent() until any message comes from it.
   void note_silence(Peer peer);
   bool is_silent(Peer peer) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/limits.hpp"
 #include "messages/order_guard.hpp"
 
 namespace dkv::client {
@@ -63,6 +64,13 @@ void Batch::finish_unknown(std::uint32_t place, const std::string& why) {
   const bool has_node_said_so = why.find("have been applied") != std::string::npos;
   const char* doubt = has_node_said_so ? "" : ": the write may have been applied, or may still be";
   finish(place, OperationResult::failed(Errc::unknown_outcome, why + doubt + "; " + advice));
+}
+
+std::size_t Batch::bytes_of(const Share& share) const {
+  std::size_t bytes = 0;
+  for (const std::uint32_t place : places_of(share))
+    bytes += payload_bytes(operations[place]) + kOperationOverhead;
+  return bytes;
 }
 
 void Batch::finish_unanswered(const Share& share, const Error& why, bool unsent) {

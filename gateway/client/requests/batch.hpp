@@ -53,6 +53,7 @@ struct Batch {
   std::size_t value_room = SIZE_MAX;  // for what gets find
   Time began;
   Time deadline;
+  Time cancel_at;  // see Dispatcher::plan_cancel()
   Overtime overtime;
   Time last_retry;               // see CallOptions
   OnceId once;                   // its writes may be sent again; an atomic batch's name
@@ -85,6 +86,8 @@ struct Batch {
   std::span<const std::uint32_t> places_of(const Share& share) const {
     return std::span(order).subspan(share.first, share.count);
   }
+  /// About what the share takes in a request.
+  std::size_t bytes_of(const Share& share) const;
   /// A new share, without a target.
   Share share_of(std::span<const std::uint32_t> places);
   /// Whether it is atomic and writes. Its reads then share the outcome of its writes.

@@ -22,13 +22,14 @@ Dispatcher::Dispatcher(ClientOptions options, std::shared_ptr<NewestTopology> ne
       random_(static_cast<std::uint64_t>(Clock::now().time_since_epoch().count()) ^
               reinterpret_cast<std::uintptr_t>(this)) {}
 
-Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how, bool atomic) {
+Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how, bool atomic,
+                          PendingBatches::Storage storage) {
   if (!how.wait && must_wait(operations)) {
     const bool is_fixed = cluster_.silence_limit() == Clock::duration{};
     const Time until = is_fixed ? Clock::now() + options_.deadline : Time::max();
     while (must_wait(operations) && Clock::now() < until) turn(until);
   }
-  return start(operations, std::move(how), atomic, PendingBatches::Storage::copied);
+  return start(operations, std::move(how), atomic, storage);
 }
 
 /// At the limit, each shard may still have one flight, because a dead shard may hold all the others.
@@ -99,6 +100,10 @@ void Dispatcher::flush() {
 
 void Dispatcher::cancel(Ticket ticket) {
   if (Batch* const batch = batches_.find(ticket)) recovery_.cancel(*batch);
+}
+
+void Dispatcher::plan_cancel(Ticket ticket, Time at) {
+  if (Batch* const batch = batches_.find(ticket)) batch->cancel_at = at;
 }
 
 std::optional<Time> Dispatcher::extension(Ticket ticket, Clock::duration silence) {
@@ -234,8 +239,8 @@ void Dispatcher::on_message(Peer peer, Received message) {
   const auto id = message.request_id();
   if (!id) return;
   first_contact_.note_answer();
-  if (*id == Transport::kIdentifyRequest) return on_identity(peer, message.take());
   cluster_.transport().note_answer(peer, *id);
+  if (*id == Transport::kIdentifyRequest) return on_identity(peer, message.take());
   std::optional<Result<rpc::Reply>> reply;
   const auto flight = flights_.take_if(*id, [&](std::uint64_t, const Flight& open) {
     if (open.peer != peer) return false;

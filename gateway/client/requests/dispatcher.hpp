@@ -36,9 +36,11 @@ class Dispatcher {
   FirstContact& first_contact() { return first_contact_; }
   GuardQueue& guarded() { return guarded_; }
 
-  /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
+  /// Starts a batch. It leaves with the next flush() or turn(), or earlier. Borrowed keys and values must
+  /// last until it is complete.
   /// Waits while too many flights are on their way, unless the batch is a wait or concerns a lease.
-  Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false);
+  Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false,
+                PendingBatches::Storage storage = PendingBatches::Storage::copied);
   /// Like submit(), for a batch without order guards whose first attempt the caller has sent to the local
   /// node. Returns the request id that the reply must have. Without a reply, that attempt counts as lost.
   std::pair<Ticket, std::uint64_t> adopt(std::span<const Operation> operations, CallOptions how, bool atomic);
@@ -55,6 +57,8 @@ class Dispatcher {
   void pause(Clock::duration longest);
   /// See Client::cancel().
   void cancel(Ticket ticket);
+  /// Says when the caller will cancel the batch, so that no refused write is sent again just before that.
+  void plan_cancel(Ticket ticket, Time at);
   /// For a caller that keeps its own deadlines. See Recovery::extension().
   std::optional<Time> extension(Ticket ticket, Clock::duration silence);
   bool has_pending() const { return batches_.most_urgent() != nullptr; }

@@ -168,6 +168,7 @@ bool Recovery::abandon(std::uint64_t id, const Flight& flight, Batch& batch) {
   bool is_shared = false;
   for (const Share& share : flight.shares) {
     if (share.ticket == batch.ticket) {
+      if (!unsent) transport_.note_abandoned(flight.peer, batch.bytes_of(share));
       batch.finish_unanswered(share, why, unsent);
     } else if (batches_.find(share.ticket) != nullptr) {
       is_shared = true;
@@ -240,6 +241,7 @@ void Recovery::retry(const Flight& flight, bool unsent) {
   for (const Share& share : flight.shares) {
     Batch* batch = batches_.find(share.ticket);
     if (unsent || batch == nullptr) continue;
+    transport_.note_abandoned(flight.peer, batch->bytes_of(share));
     for (const std::uint32_t place : batch->places_of(share)) batch->mark_unanswered(place);
   }
   retries_.add_all(flight, cluster_.problem(), RetryQueue::When::at_once);

@@ -175,7 +175,11 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
     moved.target = target;
     retries_.add(batch, moved, ++batch.moves <= kMovesAtOnce ? When::at_once : When::after_pause);
   }
-  if (!later.empty()) retries_.add(batch, batch.share_of(later), When::after_pause);
+  const bool has_refused_write = std::ranges::any_of(later, [&](std::uint32_t place) {
+    return is_unsafe_to_repeat(batch.operations[place]) && !(batch.once && batch.unanswered[place]);
+  });
+  if (!later.empty())
+    retries_.add(batch, batch.share_of(later), has_refused_write ? When::after_refusal : When::after_pause);
   // Each round answers at least one.
   if (!crowded_out.empty()) retries_.add(batch, batch.share_of(crowded_out), When::at_once);
   batches_.complete_if_done(batch);

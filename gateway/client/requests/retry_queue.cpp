@@ -8,13 +8,24 @@ namespace dkv::client {
 namespace {
 constexpr std::chrono::milliseconds kFirstPause{5};
 constexpr std::chrono::milliseconds kLongestPause{100};
+/// The time for the reply to a last attempt: a twentieth of the batch's, and at most half a second.
+constexpr int kReplyShare = 20;
+constexpr std::chrono::milliseconds kLongestReply{500};
+
+/// Moves `due` behind the batch's end if it is too close to that. A transfer may still extend the batch.
+Time clear_of_end(const Batch& batch, Time due) {
+  const Time end = std::min(batch.deadline, batch.cancel_at);
+  const auto reply_time = std::min<Clock::duration>((end - batch.began) / kReplyShare, kLongestReply);
+  return due < end && due > end - reply_time ? end + kLongestPause : due;
+}
 }  // namespace
 
 void RetryQueue::add(Batch& batch, const Share& share, When when) {
   std::chrono::milliseconds delay{};
   if (batch.is_paced) delay = kFirstPause;
-  if (when == When::after_pause) delay = pause(batch.setbacks++);
-  shares_.emplace(Clock::now() + delay, share);
+  if (when != When::at_once) delay = pause(batch.setbacks++);
+  const Time due = Clock::now() + delay;
+  shares_.emplace(when == When::after_refusal ? clear_of_end(batch, due) : due, share);
 }
 
 void RetryQueue::add_all(const Flight& flight, const std::string& problem, When when) {

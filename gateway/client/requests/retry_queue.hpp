@@ -12,7 +12,13 @@ namespace dkv::client {
 
 class RetryQueue {
  public:
-  enum class When : std::uint8_t { at_once, after_pause };
+  enum class When : std::uint8_t {
+    at_once,
+    after_pause,
+    /// After a pause too, for a write that has certainly not been executed. It is not sent just before the
+    /// batch's end, where a missing reply would make its outcome unknown.
+    after_refusal,
+  };
 
   RetryQueue(PendingBatches& batches, std::uint64_t seed) : batches_(batches), random_(seed) {}
 

@@ -29,6 +29,10 @@ bool Cluster::send(Peer peer, const rpc::Request& request) {
     local_->send(request);
     return true;
   }
+  if (request.type == rpc::Type::operations && transport_.is_backed_up(peer)) {
+    problem_ = transport_.obstacle(peer);
+    return false;
+  }
   const auto sent =
       transport_.send(peer, request.request_id, rpc::encode(request), required_for(request.type));
   if (!sent) problem_ = sent.error().message;

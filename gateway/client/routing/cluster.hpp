@@ -35,7 +35,7 @@ class Cluster {
   std::uint64_t last_request_id() const { return last_request_; }
   /// Whether a read that other nodes can serve should skip the peer. A silent one is probed meanwhile.
   bool avoids(Peer peer);
-  /// False if the peer's endpoint is unusable; problem() then says why.
+  /// False if the peer's endpoint is unusable, or the peer is backed up; problem() then says why.
   bool send(Peer peer, const rpc::Request& request);
   /// Where to send an operation that `sender` has redirected. Nothing if the client's topology knows better.
   std::optional<Target> follow(const Moved& moved, Peer sender);

@@ -388,6 +388,7 @@ void RequestLoop::adopt_all(client::Dispatcher& client) {
     const rpc::Request& request = entry.call->request;
     std::tie(entry.ticket, adopted_[entry.attempt]) =
         client.adopt(request.operations, options_for(entry), request.atomic);
+    client.plan_cancel(entry.ticket, entry.deadline);
     by_ticket_.emplace(entry.ticket.value, pending);
   }
   for (DirectReply& direct : std::exchange(direct_replies_, {})) {
@@ -487,9 +488,11 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
   Pending& entry = pending->second;
   const rpc::Request& request = entry.call->request;
   const auto submit = [&] {
-    entry.ticket = client.submit(request.operations, options_for(entry), request.atomic);
+    entry.ticket = client.submit(request.operations, options_for(entry), request.atomic,
+                                 client::PendingBatches::Storage::borrowed);
   };
   request.operations.size() > 1 ? send_apart(client, entry.call->origin.sender, std::cref(submit)) : submit();
+  client.plan_cancel(entry.ticket, entry.deadline);
   by_ticket_.emplace(entry.ticket.value, pending);
   if (request.wait || entry.is_for_waits) waits_[request.request_id] = entry.ticket;
 }
