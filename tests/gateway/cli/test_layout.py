@@ -100,8 +100,6 @@ class LayoutTest(ScriptedTest):
             self.expect(self.distrikv(*words, "restore", ask=()), 0, "Usage: distrikv restore")
         self.expect(self.distrikv("--topology", "help", "restore", ask=()), 2, "DIR is required")
 
-    def test_enable_takes_dry_run(self):
-
     def test_a_wrong_option_is_named_once(self):
         self.assertEqual(self.distrikv("set", "a", "1", "--ttl", "").stderr.count(b"--ttl"), 1)
 
