@@ -1,4 +1,4 @@
-"""Backup folders, undo files and watch tokens of all releases. tests/e2e/released_test.cpp has their data folders."""
+"""Backup folders, undo files, exports and watch tokens of all releases. tests/e2e/released_test.cpp has their data folders."""
 
 import base64
 import hashlib
@@ -12,6 +12,7 @@ from nodes import PATIENCE_S, Cluster
 from released_data import DATA, ReleasedDataTest, expected_records, in_own_network, records_of
 
 ONE_NODE = {"s1": ["a"]}
+HOUR_MS = 3_600_000
 
 
 def digest_of(records: dict[str, str]) -> str:
@@ -154,3 +155,39 @@ class ReleasedBackupWithAQueue(ReleasedBackup):
             jobs = [queue.take(wait=PATIENCE_S, hold=3600) for _ in range(21)]
             self.assertEqual([job.try_number for job in jobs], [2] + [1] * 20)
             self.assertEqual([job.value for job in jobs[1:]], [b"ready %d" % number for number in range(1, 21)])
+
+
+class ReleasedBackupWithAPausedQueue(ReleasedBackup):
+    commit, older_point, newer_point = "0c52350", "2027-01-08T19:38:09.183Z", "2027-01-08T19:38:10.462Z"
+    older_digest = "b61584e36618d202"
+
+    def expect_paused_queue(self, endpoint: str) -> None:
+        with distrikv.Client([endpoint], timeout=PATIENCE_S) as client:
+            queue = client.queue("shop/pdf")
+            counts = queue.counts()
+            self.assertEqual((counts.ready, counts.held, counts.delayed, counts.dead, counts.paused), (3, 0, 1, 2, True))
+            self.assertEqual([(job.value, job.tries) for job in queue.jobs("delayed")], [(b"snoozed", 0)])
+            self.assertEqual([(job.value, job.error, job.tries) for job in queue.dead()],
+                             [(b"broken 1", "no such font 1", 1), (b"broken 2", "no such font 2", 1)])
+            self.assertIsNone(queue.take())
+            queue.resume()
+            jobs = [queue.take(wait=PATIENCE_S, hold=3600) for _ in range(3)]
+            self.assertEqual([(job.value, job.try_number) for job in jobs], [(b"waiting %d" % number, 1) for number in (1, 2, 3)])
+
+    @in_own_network
+    def test_the_released_queue_keeps_its_pause_jobs_and_errors(self) -> None:
+        self.expect_paused_queue(self.released_cluster().rpc("node-1"))
+
+    def test_a_restore_brings_the_queue_back(self) -> None:
+        cluster = self.cluster(ONE_NODE, ["a"])
+        self.succeeds(cluster.cli("restore", self.unpack(cluster)))
+        self.expect_paused_queue(cluster.rpc("a"))
+
+    def test_the_released_export_imports_with_its_ttls(self) -> None:
+        """Its records have no deadline, so each TTL starts again."""
+        cluster, export = self.cluster(ONE_NODE, ["a"]), DATA / self.commit / "export.jsonl"
+        self.succeeds(cluster.cli("import", str(export)))
+        self.assertEqual(records_of(cluster), {key: digest for key, digest in self.expected.items() if base64.b64decode(key).startswith(b"long/")})
+        with distrikv.Client([cluster.rpc("a")], timeout=PATIENCE_S) as client:
+            for line in map(json.loads, export.read_text().splitlines()):
+                self.assertAlmostEqual(client.get_record(line["key"]).ttl_ms, line["ttl_ms"], delta=HOUR_MS)

@@ -6,9 +6,8 @@ import time
 import distrikv
 from nodes import PATIENCE_S, Cluster, eventually
 from redundancy import is_whole, newest_topology, placement
-from released_data import (NODES, RAISING, RELOCATABLE, ReleasedDataTest, expected_records, in_own_network, records_of,
+from released_data import (DATA, NODES, RAISING, RELOCATABLE, ReleasedDataTest, expected_records, in_own_network, records_of,
                            stored_format)
-from system_test import RELEASES
 
 OLD_FORMATS = {"b7c07b5": 2, "670e94f": 2, "1bbb26c": 5, "2bd0112": 6, "04e6016": 7, "5e72d85": 8}
 EARLY_KILLS_S = (0.02, 0.05, 0.1, 0.2, 0.4)  # after the start
@@ -35,7 +34,7 @@ class StoredData(ReleasedDataTest):
 
     @in_own_network
     def test_the_data_of_every_release_gets_all_features(self) -> None:
-        for commit in RELEASES:
+        for commit in sorted(archive.parent.name for archive in DATA.glob("*/data.tar.xz")):
             cluster = self.unpacked(commit)
             self.assertEqual(stored_format(cluster, "node-1"), OLD_FORMATS.get(commit, 9), commit)
             cluster.start(*NODES)
