@@ -21,7 +21,7 @@ from nodes import PROGRAMS, ROOT, Cluster  # noqa: E402
 from system_test import SystemTest  # noqa: E402
 
 LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
-RELEASE = "7fdb8f0"
+RELEASE = "0c52350"
 DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
@@ -50,7 +50,6 @@ def setUpModule() -> None:
         text = file.read_text(encoding="utf-8")
         assert edit["old"] in text, f"differences.toml: {edit['file']} of release {RELEASE} does not contain {edit['old']!r}"
         file.write_text(text.replace(edit["old"], edit["new"]), encoding="utf-8")
-    shutil.copy(checkout / "tests/system/nodes.py", unchanged / "tests/system")  # it starts today's nodes
 
 
 class ReleaseTest(SystemTest):
@@ -76,8 +75,8 @@ def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[
     return add
 
 
-@with_modules("system", """abandoned_writes content_types eviction files gzip lease_api local_copy openapi queue_api quotas
-                           reordered_retries requests transactions wait watches""")
+@with_modules("system", """abandoned_writes content_types direct_batches eviction files gzip lease_api local_copy openapi queue_above_quota
+                           queue_api queue_lists queue_steps quotas reordered_retries requests transactions wait watches""")
 class Api(ReleaseTest):
     def test_the_changelog_has_each_intended_difference(self) -> None:
         newer = " ".join((ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1].split())
@@ -85,8 +84,8 @@ class Api(ReleaseTest):
 
 
 @with_modules("gateway/cli", "cli import keys users")
-@with_modules("system", """admin command_conventions dev leased_keys lock_command node_options queue_command quota_admin restore
-                           restore_deleted restore_safety status_wait undo undo_command""")
+@with_modules("system", """admin command_conventions dev export leased_keys lock_command new_shards node_options queue_command
+                           quota_admin restore restore_deleted restore_safety status_wait undo undo_command""")
 class Commands(ReleaseTest):
     pass
 
