@@ -195,8 +195,6 @@ def measure_memory(setup: Setup) -> Figures:
                 raise Failed(f"the load program failed: {load.problem}")
             return load_figures(load.found) | {"peak_mib": peak / MIB}
 
-    if "--memory" not in run([str(node.programs / "distrikvd"), "--help"]):
-        return {"writes": "skipped: this distrikvd has no --memory"}
     node.restart("--memory", f"{BUDGET_MIB}MiB", cold=True)
     return take_turns({"writes": under_load, "reads": lambda: under_load("--gets"), "both": lambda: under_load("--mixed")}, "")
 

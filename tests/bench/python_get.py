@@ -17,8 +17,8 @@ from session import conduct, parser_of, say
 from tables import aligned
 
 FOLDER = "python-get"
-RELEASES = {"0.8.0": "7fdb8f0"}
-REFERENCE = "0.8.0"
+RELEASES = {"0.9.0": "0c52350"}
+REFERENCE = "0.9.0"
 WARM_UP_S = 0.2
 GETS = Calls("small", "get", callers=1)
 CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=/dev/null")

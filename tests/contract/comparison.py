@@ -62,9 +62,8 @@ class Comparison(Contest):
             contender.finish(list(map(self.value, contender.replaced)), len(locks), contender in exited)
         if scenario.proxy == OPEN_PROXY:  # behind the other, a refusal hides the requests that would follow it
             routes = [routes_of(self.proxied_requests(FIRST_PROXY_PORT + number)) for number in range(len(self.contenders))]
-            known = routes[0] | {"POST /v1/batch"}  # the restrictive proxy shows that Go manages without it
             for contender, used in zip(self.contenders, routes):
-                contender.score.add("new routes", len(used - known), 1)
+                contender.score.add("new routes", len(used - routes[0]), 1)
 
     def prepare(self, scenario: Scenario, seed: int) -> None:
         self.start_nodes({"s1": "a", "s2": scenario.s2, "s3": "bc"}, keepers="a")

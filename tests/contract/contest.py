@@ -18,7 +18,7 @@ from nodes import PATIENCE_S, poll
 from score import Score, in_order, table
 from workload import STEP_S, Request
 
-RELEASE, RELEASE_COMMIT = "0.8.0", "7fdb8f0"
+RELEASE, RELEASE_COMMIT = "0.9.0", "0c52350"
 CANDIDATE = "candidate"
 SEED = int(os.environ.get("DISTRIKV_SEED", 1))
 MIN_ROUNDS = int(os.environ.get("DISTRIKV_ROUNDS", 1))

@@ -126,16 +126,13 @@ class Taking(WorkerTest):
         self.settles(dead=2)
         self.assertEqual(self.tries("dead"), {"fails": 2, "refuses": 1})
 
-    def test_a_released_node_ends_a_library_with_advice_and_serves_the_command(self):
+    def test_a_released_node_serves_it(self):
         self.nodes, self.relays = self.cluster({"s1": "a"}, "a", start=False), {}
         self.nodes.programs = self.release(RELEASES[-1])
         self.nodes.start("a")
-        self.add("j")
-        worker = self.worker()
-        if self.language == "cli":
-            return self.settles()
-        self.assertEqual((worker.exit_code(), self.counts()), (1, {"ready": 1}))
-        self.assertRegex(worker.log(), "(?i)upgrade")
+        self.add_all("plain", "snoozes pass=again open=again snooze=0", "refuses permanent=no")
+        self.worker(pause_ms=0)
+        self.settles(dead=1)
 
 
 class Holding(WorkerTest):

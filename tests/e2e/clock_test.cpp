@@ -150,10 +150,10 @@ TEST_P(WrongClock, ARecordEndsWhenItsTimeIsOver) {
 class ReleasedClock : public WrongClock {
  protected:
   void SetUp() override {
-    const std::filesystem::path release = released_programs("7fdb8f0");
+    const std::filesystem::path release = released_programs("0c52350");
     if (!has_library()) GTEST_SKIP() << "libfaketime is missing";
     if (!std::filesystem::is_directory(release))
-      GTEST_SKIP() << "release 7fdb8f0 is not built: run scripts/build-releases";
+      GTEST_SKIP() << "release 0c52350 is not built: run scripts/build-releases";
     set_clocks(0s);
     std::filesystem::copy_file(release / "distrikvd", cluster_.folder() / "released");
     cluster_.set_node_program(cluster_.folder() / "released");

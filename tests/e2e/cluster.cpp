@@ -142,7 +142,6 @@ void Cluster::set_shard_key(const std::string& shard, const std::string& line) {
 void Cluster::start(const std::vector<std::string>& nodes) {
   for (const std::string& node : nodes) {
     const bool is_first_start = processes_.erase(node) == 0;
-    // Releases before 0.9.0 refuse the option, and need no mark.
     if (is_first_start && !asked_.contains(node)) (void)run({node_program_, "--data", data(node), "--init"});
     processes_.emplace(node, Process(command(node), log(node)));
   }

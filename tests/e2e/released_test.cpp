@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::string kLastRelease = "7fdb8f0";
+const std::string kLastRelease = "0c52350";
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -180,6 +180,10 @@ TEST(ReleasedData, OpensWholeAfterAMarkedWatch) {
 
 TEST(ReleasedData, OpensWholeWithAQueue) {
   in_own_network([] { ReleasedCluster("7fdb8f0", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
+TEST(ReleasedData, OpensWholeWithAPausedQueue) {
+  in_own_network([] { ReleasedCluster("0c52350", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
 /// The parameter: which node is replaced first. The three together have old and new nodes side by side in

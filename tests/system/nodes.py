@@ -75,16 +75,9 @@ def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Po
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, **options)
 
 
-@functools.cache
-def knows_init(program: str) -> bool:
-    """Releases before 0.9.0 have neither --init nor --insecure, and need neither."""
-    return "--insecure" in subprocess.run([program, "--help"], capture_output=True, text=True, check=False).stdout
-
-
 def init_folder(program: str | pathlib.Path, data: str | pathlib.Path) -> None:
     """Lets a data folder form a cluster. A folder that is unusable is left for the node's start to report."""
-    if knows_init(str(program)):
-        subprocess.run([program, "--data", data, "--init"], capture_output=True, check=False)
+    subprocess.run([program, "--data", data, "--init"], capture_output=True, check=False)
 
 
 def report_crash(program: str, exit_code: int | None) -> None:
@@ -291,7 +284,7 @@ class Cluster:
 
     def _prepared(self, node: str, words: list[str], cwd: pathlib.Path) -> list[str]:
         program = next((word for word in words if re.fullmatch(r"/\S*/distrikvd", word)), None)
-        if program is None or not knows_init(program):
+        if program is None:
             return words
         is_founder = node not in self._launched and ("--join" not in words or "--initial-hosts" in words)
         if is_founder and "--data" in words:

@@ -16,7 +16,7 @@ from named_machines import isolate
 from nodes import PATIENCE_S, ROOT, Cluster, eventually
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
-RELEASES = ("7fdb8f0",)  # those whose programs are supported, oldest first
+RELEASES = ("0c52350",)  # those whose programs are supported, oldest first
 
 
 def release_folder(commit: str) -> pathlib.Path | None:

@@ -130,11 +130,13 @@ class Deployments(SystemTest):
         released = self.release(RELEASES[-1])
         cluster = self.machines("node-1", named=False)
         for number, programs in enumerate([released, PROGRAMS, PROGRAMS, released], 1):
-            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--listen", "0.0.0.0"], PATH=f"{programs}:{PATH}",
-                       DISTRIKVD_CREDENTIALS="")
+            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--listen", "0.0.0.0", *["--insecure"] * (number == 1)],
+                       PATH=f"{programs}:{PATH}", DISTRIKVD_CREDENTIALS="")
             cluster.wait_ready("node-1")
             self.assertEqual(self.succeeds(self.on(cluster, "node-1", "distrikv", "incr", "starts")).strip(), str(number))
             self.assertEqual(cluster.stop("node-1"), 0)
+            if number == 2:
+                (cluster.folder / "node-1/exposure").unlink()  # folders from before 0.9.0 lack it
 
     def test_a_one_node_store_grows_by_the_steps_of_the_manual(self) -> None:
         cluster = self.machines("node-1", "node-2", "node-3", named=False)

@@ -1,14 +1,13 @@
-"""The jobs and workers of the last release last through a rolling upgrade and back, beside the keys that it does not know."""
+"""The jobs and workers of the last release last through a rolling upgrade and back."""
 
 import concurrent.futures
-import itertools
 import shutil
 import subprocess
 import sys
 import threading
 
 from nodes import eventually, launch
-from queue_fault_test import BASE, QUEUE, THREE_COPIES, QueueFaultTest
+from queue_fault_test import QUEUE, THREE_COPIES, QueueFaultTest
 from rolling_test import RollingTest
 
 TYPESCRIPT_WORKER = """
@@ -42,14 +41,12 @@ class ReleasedQueues(RollingTest, QueueFaultTest):
         self.start_program("node", "--input-type=module", "--eval", TYPESCRIPT_WORKER, *(f"http://{host}:8080" for host in self.nodes.hosts.values()))
         return ["python", "cli", "ts"]
 
-    def leave_new_keys(self):
-        """A dead job with its error, a job that is held in a worker's name, and a pause. Returns the held job's receipt."""
-        self.add("new-dead")
-        self.expect(204, self.ask("POST", f"/v1/receipts/{self.take('new-dead')}?dead=true", b"no such mailbox"))
-        self.add("named")
-        receipt = self.expect_job(self.ask("POST", f"/v1/take/{QUEUE}?wait=30s&hold=1h", headers={"X-Worker": "host:1"}), "named")
-        self.expect(204, self.ask("PUT", f"/v1/paused/{QUEUE}"))
-        return receipt
+    def leave_jobs(self, name):
+        """A dead job with its error, and a job that is held in a worker's name. Returns the held job's receipt."""
+        self.add(f"{name}-dead")
+        self.expect(204, self.ask("POST", f"/v1/receipts/{self.take(f'{name}-dead')}?dead=true", f"{name} error".encode()))
+        self.add(f"{name}-held")
+        return self.expect_job(self.ask("POST", f"/v1/take/{QUEUE}?wait=30s&hold=1h", headers={"X-Worker": "host:1"}), f"{name}-held")
 
     def dead(self):
         return {job["value"]: job.get("error") for job in self.expect(200, self.ask("GET", f"/v1/dead/{QUEUE}")).json()["items"]}
@@ -70,43 +67,33 @@ class ReleasedQueues(RollingTest, QueueFaultTest):
                 add(step)
                 self.expect(204, self.ask("POST", "/v1/take/python?wait=2s"))
                 self.assertEqual([client.queue(queue).counts().ready for queue in queues], [1] * len(queues))
+                for queue in queues:
+                    self.expect(204, self.ask("DELETE", f"/v1/paused/{queue}"))
             else:
                 add(step)
-            if step not in ("forth-c", "back-a", "back-b"):  # the pause stays, and only new nodes know it
-                eventually(lambda: client.count("done/") == len(queues) * len(jobs), f"the jobs are done at {step}")
+            eventually(lambda: client.count("done/") == len(queues) * len(jobs), f"the jobs are done at {step}")
         self.assertEqual({item.key.decode(): item.value for item in client.scan("done/")},
                          {f"done/{queue}/{job}": b"1" for queue in queues for job in jobs})
         eventually(lambda: not any(any(client.queue(queue).counts()[:4]) for queue in queues), "the queues are empty")
 
     def test_stored_jobs_last_in_both_directions(self):
-        self.add("old-dead")
-        self.expect(204, self.use(self.take("old-dead"), "delay=0s"))
-        self.expect(204, self.try_take("tries=1"))
-        self.add("old-held")
-        receipts = [self.take("old-held")]
+        receipts = [self.leave_jobs("old")]
         self.add("retried")
         self.expect(204, self.use(self.take("retried"), "delay=1h"))
-        counts = {"held": 1, "delayed": 1, "dead": 1}
+        counts, dead = {"held": 1, "delayed": 1, "dead": 1}, {"old-dead": "old error"}
         for step in self.roll_forth_and_back(self.nodes):
             if step == "forth-c":
-                receipts.append(self.leave_new_keys())
-                self.assertEqual(self.dead(), {"old-dead": None, "new-dead": "no such mailbox"})
+                receipts.append(self.leave_jobs("new"))
+                self.expect(204, self.ask("PUT", f"/v1/paused/{QUEUE}"))
                 self.add("waiting")
-                counts = {"ready": 1, "held": 2, "delayed": 1, "dead": 2}
-            self.assertEqual(self.counts(), counts, step)
+                counts, dead = {"ready": 1, "held": 2, "delayed": 1, "dead": 2}, dead | {"new-dead": "new error"}
+            self.assertEqual((self.counts(), self.dead()), (counts, dead), step)
+            self.expect(204, self.try_take(via=step[-1]))
             self.expect(204, self.use(receipts[0], "hold=1h", via=step[-1]))
 
-        self.assertEqual(self.dead(), {"old-dead": None, "new-dead": None})
         for receipt in receipts:
             self.expect(204, self.finish(receipt))
+        self.expect(204, self.ask("DELETE", f"/v1/paused/{QUEUE}"))
         self.assertIn("2", self.command("queue", "revive", QUEUE))
         self.assertCountEqual(self.drain(), ["waiting", "old-dead", "new-dead"])
-
-        list(itertools.islice(self.roll_forth_and_back(self.nodes), len(self.nodes.hosts)))
-        self.assertEqual((self.dead(), self.counts()), ({}, {"delayed": 1}), "the error that the revival has left is no job")
         self.assertEqual(self.ask("GET", f"/v1/jobs/{QUEUE}?state=delayed").json()["items"][0]["tries"], 1)
-        self.assertIn(f"{BASE}paused", self.keys())
-        self.add("last")
-        self.expect(204, self.try_take())
-        self.expect(204, self.ask("DELETE", f"/v1/paused/{QUEUE}"))
-        self.take("last")

@@ -7,7 +7,7 @@ import subprocess
 from chart_machines import key_of_each
 from nodes import PATIENCE_S, PROGRAMS, eventually
 from redundancy import newest_topology
-from released_data import RELOCATABLE, expected_records, records_of, stored_format
+from released_data import RELOCATABLE, expected_records, records_of
 from rolling_test import RollingTest
 
 THREE_COPIES = {"s1": "abc", "s2": "bca", "s3": "cab"}
@@ -48,13 +48,11 @@ class LastRelease(RollingTest):
         self.run_cli(cluster, "lease", "revoke", lease)
         eventually(lambda: not any(client.get(key) for key in keys), "the leased keys are deleted")
 
-    def test_the_first_new_node_raises_a_cluster_that_never_ran_enable(self) -> None:
+    def test_stored_data_lasts_and_takes_transactions(self) -> None:
         cluster = self.start_released(self.unpacked(RELOCATABLE))
         client = self.released_client(cluster)
-        self.assertEqual(stored_format(cluster, "node-1"), 2)
         keys = key_of_each(newest_topology(cluster)["shards"], "new/")
         for count, step in enumerate(self.roll_forth_and_back(cluster), 1):
-            eventually(lambda: all(stored_format(cluster, node) == 9 for node in cluster.first_nodes), "all store format 9")
             client.transact(lambda txn: [txn.put(key, str(int(txn.get(key) or 0) + 1)) for key in keys])
             self.assertEqual([int(client.get(key)) for key in keys], [count] * 3, step)
         for key in keys:
@@ -62,20 +60,14 @@ class LastRelease(RollingTest):
         self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE))
         self.run_cli(cluster, "verify")
 
-    def test_the_roll_passes_new_hosts_that_were_left_in_place_at_an_old_format(self) -> None:
-        cluster = self.unpacked(RELOCATABLE)
-        cluster.options = ["--new-hosts", ",".join(f"{node}={cluster.new_host(node)}" for node in cluster.first_nodes)]
-        self.start_released(cluster)
-        for step in self.roll_forth_and_back(cluster):
-            self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE), step)
-
-    def test_a_new_node_with_a_zone_joins_an_old_format_beside_a_dead_node(self) -> None:
-        cluster = self.start_released(self.unpacked(RELOCATABLE))
-        self.run_cli(cluster, "shard", "weigh", "shard-1", "2")  # the first change needs every node
-        cluster.kill("node-3")
+    def test_a_new_node_with_a_zone_joins_released_nodes_beside_a_dead_one(self) -> None:
+        cluster = self.start_released(self.cluster(THREE_COPIES, start=False))
+        self.run_cli(cluster, "shard", "weigh", "s1", "2")  # the first change needs every node
+        cluster.kill("c")
         cluster.programs, cluster.options = PROGRAMS, ["--zone", "west"]
-        cluster.join("new", "node-1", "node-2")
-        self.wait_for_line(cluster, "new", "this node is now in zone west")
+        cluster.join("new", "a", "b")
+        cluster.wait_ready("new")
+        self.assertEqual([node.get("zone") for node in newest_topology(cluster)["nodes"] if node["name"] == "new"], ["west"])
 
     def test_credentials_users_and_keys_last(self) -> None:
         cluster = self.cluster(start=False)
