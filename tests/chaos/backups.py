@@ -15,8 +15,8 @@ from typing import Any
 import isolation
 from compression_load import ORDERS, intact_serial
 from history import LINEAR, Call
-from killed_rollback import KilledRollback, restore_options
-from load import Load, has_command
+from killed_rollback import KilledRollback
+from load import Load
 from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
 from past import ListedHistory, may_have_left, possible_writes
@@ -110,11 +110,10 @@ class Backups:
             target.wait_ready("t")
             for point in choice.sample(under_faults, min(points_per_folder, len(under_faults))):
                 self._check_point(target, folder, point)
-            if has_command("history"):
-                self._check_past(target, folder, points, choice)
-            if folder == self.repeated and has_command("undo"):
+            self._check_past(target, folder, points, choice)
+            if folder == self.repeated:
                 UndoneRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
-            if folder == self.followed and restore_options("--undo"):
+            if folder == self.followed:
                 KilledRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
             if self.load.transactions:
                 self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
@@ -166,7 +165,7 @@ class Backups:
     def _check_point(self, target: Cluster, folder: pathlib.Path, point: dict[str, Any], *only_transactions: str) -> None:
         self._succeed(target, "del-all", "--everything")
         began = time.monotonic()
-        self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions, *restore_options("--resume-ttls"))
+        self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions, "--resume-ttls")
         records = {one["key"].encode(): one for one in map(json.loads, self._succeed(target, "export").splitlines())}
         aged_s, taken_at = time.monotonic() - began, self._time_bounds(point)[1]
         values = {key: record["value"].encode() for key, record in records.items() if key.startswith(LINEAR)}
@@ -177,7 +176,6 @@ class Backups:
             problems += self._record_problems(records, earliest, taken_at + aged_s)
             problems += self.load.coordination.restore_problems(records, earliest, aged_s) if self.load.coordination else []
             problems += self.load.jobs.restore_problems(records, earliest, taken_at + CLOCK_TOLERANCE_S) if self.load.jobs else []
-        if not only_transactions and has_command("quota"):
             problems += self._remove_quotas(target, records)
         for problem in problems:
             self.journal.violation("backup", f"{folder.name} at {point['time']}: {problem}")

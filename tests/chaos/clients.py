@@ -97,11 +97,6 @@ class Http(doors.Http):
 class Forward(Http, doors.Forward):
     name = "forward"
 
-    def _ask(self, method: str, target: str, *rest: Any) -> http.client.HTTPResponse:
-        if target.startswith("/v1/kv/"):  # a node of 0.8.0 redirects by default
-            target += ("&" if "?" in target else "?") + "forward=true"
-        return super()._ask(method, target, *rest)
-
 
 class Impatient:
     """A client whose operations and batches are abandoned after `patience_s`, while that is set."""

@@ -1,7 +1,6 @@
 """Operators who give random commands: useful and ill-advised, interrupted and repeated, several at once."""
 
 import contextlib
-import functools
 import itertools
 import random
 import subprocess
@@ -11,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from machines import Machines, by_name, members
-from nodes import NO_ANSWER, PROGRAMS, request
+from nodes import NO_ANSWER, request
 
 MAX_NODES, MIN_NODES, MAX_SHARDS = 9, 3, 6
 Effect = Callable[[dict[str, Any]], bool]  # whether a topology shows what a command asked for
@@ -45,7 +44,7 @@ class Commands:
 
     def run(self, line: str, patience_s: float, effect: Effect | None = None) -> bool:
         """Interrupts the command after `patience_s`. Returns whether it succeeded."""
-        if line.startswith("shard add ") and can_ask_for_fewer_copies():
+        if line.startswith("shard add "):
             line += " --fewer-copies"
         self.journal.note(f"distrikv {line}")
         self.journal.count("commands")
@@ -141,12 +140,6 @@ class Commands:
         self.run(f"node remove {node}", choice.choice([0.3, 8, 8]), lambda after: node not in by_name(after["nodes"]))
         time.sleep(1)
         gone.set()
-
-
-@functools.cache
-def can_ask_for_fewer_copies() -> bool:
-    """Before 0.9.0, a new shard needs no such option."""
-    return "--fewer-copies" in subprocess.check_output([PROGRAMS / "distrikv", "shard", "add", "--help"], text=True)
 
 
 def probe(host: str, target: str) -> int | None:

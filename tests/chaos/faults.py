@@ -52,7 +52,7 @@ class Faults:
             faults = [self.take_over]
         elif self.choice.random() < 0.35:
             faults = [self.choice.choice([self.sick.one_sick_node, self.sick.one_sick_node, self.sick.fail_all_reads, *self._rare])]
-        elif self.cluster.scrubs and self.choice.random() < 0.25:
+        elif self.choice.random() < 0.25:
             faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
         elif self.choice.random() < 0.3:
             moves = [] if isinstance(self.cluster, Pods) else [self.move]

@@ -3,25 +3,15 @@
 import json
 import pathlib
 import random
-import subprocess
 import time
 from collections.abc import Callable
 
 from journal import Journal
-from nodes import PROGRAMS, Cluster, eventually, launch
+from nodes import Cluster, eventually, launch
 
 EXTRA_KEYS = 1500  # more than one batch of deletes
 CONTENT_TYPE = "text/x-mistake"
-
-
-def restore_options(*wanted: str) -> list[str]:
-    """Those that `restore` has. The programs of an older release lack some."""
-    text = subprocess.run([PROGRAMS / "distrikv", "restore", "--help"], capture_output=True, text=True, check=False).stdout
-    return [option for option in wanted if option in text]
-
-
-def whole_rollback() -> list[str]:
-    return restore_options("--everything", "--exact", "--with-queues", "--resume-ttls")
+WHOLE_ROLLBACK = "--everything", "--exact", "--with-queues", "--resume-ttls"
 
 
 def kill_after_saving(target: Cluster, arguments: list[str], undo: pathlib.Path, lines: int, delay_s: float = 0) -> None:
@@ -46,7 +36,7 @@ class KilledRollback:
 
     def check(self, choice: random.Random, journal: Journal) -> None:
         mistakes = self._write_mistakes()
-        kill_after_saving(self._target, ["restore", str(self._backup), *whole_rollback()], self._undo,
+        kill_after_saving(self._target, ["restore", str(self._backup), *WHOLE_ROLLBACK], self._undo,
                           choice.randint(EXTRA_KEYS, (len(mistakes) + EXTRA_KEYS) // 2))
         replaced = self._lacking(mistakes)
         journal.note(f"the killed rollback had replaced {len(replaced)} of {len(mistakes)} records")

@@ -26,12 +26,7 @@ from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
 BATCH = 1000
 MAX_LAG_S = 1  # a watch that is further behind may get a gap when a shard is removed
-CATCH_UP_S = 40  # a watch leaves a silent node of an older release after 25 s
-
-
-def has_command(*words: str) -> bool:
-    """The programs of an older release lack some."""
-    return f" {words[-1]} " in subprocess.run([PROGRAMS / "distrikv", *words[:-1], "--help"], capture_output=True, text=True, check=False).stdout
+CATCH_UP_S = 40  # for a watch to leave a silent node
 
 
 def read_all_keys(reader: Worker) -> list[bytes]:
@@ -89,17 +84,13 @@ class Load:
     def start_transactions(self) -> None:
         """And leases."""
         self.transactions.start()
-        if has_command("lock"):
-            self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
-            self._start_interrupted()
+        self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
+        self._start_interrupted()
 
     def start_jobs(self, old_release: Callable[[], pathlib.Path | None] = lambda: None) -> None:
         """`old_release` returns the folder of a release while some node runs that."""
-        if has_command("queue", "pause"):
-            self.jobs = JobLoad(self.hosts, self.seed, self.journal, old_release)
-            self.loops = JobLoops(self.hosts, self.seed, self.journal, lambda: not old_release())
-        elif has_command("queue"):
-            self.jobs = JobLoad(self.hosts, self.seed, self.journal, lambda: PROGRAMS)
+        self.jobs = JobLoad(self.hosts, self.seed, self.journal, old_release)
+        self.loops = JobLoops(self.hosts, self.seed, self.journal, lambda: not old_release())
 
     def _start_interrupted(self) -> None:
         command = [sys.executable, "-B", "-X", "faulthandler", pathlib.Path(__file__).with_name("interrupted.py"), str(self.seed),

@@ -2,14 +2,11 @@
 
 import concurrent.futures
 import json
-import pathlib
 import random
-import subprocess
 import time
 
 import recovery
 from commands import Commands
-from load import has_command
 from machines import Machines
 from nodes import eventually
 
@@ -17,10 +14,6 @@ SHARD = "doomed"
 PRIMARY, REPLICA, STALE = NODES = "old1", "old2", "stale"  # new nodes, so that no keeper dies
 RECORDS = {f"doomed/{number}": f"value-{number}" for number in range(300)}
 COMMAND_S = 90
-
-
-def can_export_folders(programs: pathlib.Path) -> bool:
-    return "--data" in subprocess.check_output([programs / "distrikv", "export", "--help"], text=True)
 
 
 class LostWrites:
@@ -31,16 +24,14 @@ class LostWrites:
         """Needs a healthy cluster whose clients have stopped, and leaves it healthy."""
         cluster, others = self._cluster, self._cluster.nodes()
         ending = self._choice.choice(["stay", "copies", "copies", "shard", "nodes"])
-        recovers = ending == "nodes" and has_command("recover")
         self._lose_current_copies(others)
-        self._run(f"recover --lost {PRIMARY},{REPLICA} --fewer-copies --yes" if recovers else f"promote {SHARD} --to {STALE} --force --yes")
+        self._run(f"recover --lost {PRIMARY},{REPLICA} --fewer-copies --yes" if ending == "nodes" else f"promote {SHARD} --to {STALE} --force --yes")
         lost = RECORDS.keys() - self._read("export", "doomed/").keys()
         assert lost, "the forced promotion has lost nothing"
         cluster.journal.note(f"{len(lost)} writes are lost; what goes before the old nodes return: {ending}")
         for node in self._choice.sample(others, 2):
             self._run(f"shard add-copy {SHARD} {node}")
         if ending == "nodes":
-            # In older releases, the removal of one dead node waits until the other is removed too.
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 list(pool.map(self._run, [f"node remove {node} --fewer-copies" for node in (PRIMARY, REPLICA)]))
         elif ending != "stay":

@@ -74,13 +74,9 @@ class Machines(Cluster):
         self.options = list(SMALL_LIMITS)
         if short_of_memory:
             self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
-        usage = subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
-        self.scrubs = "--scrub-interval" in usage
-        self._has_threads = "--threads" in usage
         self._seed = seed
         self._thread_choices: dict[str, random.Random] = {}  # by node, so that the order of the starts does not matter
-        if self.scrubs:
-            self.options += FREQUENT_SCRUBS
+        self.options += FREQUENT_SCRUBS
 
     def new_host(self, node: str) -> str:
         with self.lock:
@@ -109,10 +105,8 @@ class Machines(Cluster):
     def command_line(self, node: str, arguments: Sequence[str]) -> list[str]:
         if release := self.old_nodes.get(node):
             return [*self.launcher(node), str(release / "distrikvd"), *arguments, *SMALL_LIMITS]
-        if self._has_threads:
-            threads = self._thread_choices.setdefault(node, random.Random(f"{self._seed} threads {node}")).randint(1, MAX_THREADS)
-            arguments = [*arguments, "--threads", str(threads)]
-        return super().command_line(node, arguments)
+        threads = self._thread_choices.setdefault(node, random.Random(f"{self._seed} threads {node}")).randint(1, MAX_THREADS)
+        return super().command_line(node, [*arguments, "--threads", str(threads)])
 
     def join(self, node: str, *through: str) -> None:
         with self.lock:

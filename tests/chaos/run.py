@@ -51,7 +51,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
     parser.add_argument("--upgrade-from", type=pathlib.Path, metavar="DIR",
-                        help="begin with this release (0.8.0 or later), and upgrade under faults")
+                        help="begin with this release (0.9.0 or later), and upgrade under faults")
     parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
     arguments = parser.parse_args()
     if min(arguments.count, arguments.seconds, arguments.jobs) < 1:

@@ -27,9 +27,9 @@ from flooder import Flooder
 from gaps import gaps
 from journal import UNAIDED, Journal
 from leftovers import check_nothing_is_left
-from load import Load, has_command
+from load import Load
 from lost_machines import lost_machines
-from lost_writes import LostWrites, can_export_folders
+from lost_writes import LostWrites
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT
 from quota_load import QuotaLoad
@@ -54,9 +54,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
-    is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
+    is_current = PROGRAMS == tools.resolve() and not release
     cluster = Pods(folder, journal, seed, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
-    cluster.is_unaided = seed_kinds.is_unaided(seed) and has_command("heal")  # older programs report no findings
+    cluster.is_unaided = seed_kinds.is_unaided(seed)
     journal.count(UNAIDED, cluster.is_unaided)
     if release:
         cluster.old_nodes = dict.fromkeys(cluster.first_nodes, release)
@@ -76,16 +76,15 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     def hosts() -> list[str]:
         return [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over]
 
-    compression = CompressionLoad(hosts, commands, choice("compression")) if has_command("compression") else None
+    compression = CompressionLoad(hosts, commands, choice("compression"))
     load = Load(hosts, tools, seed, journal, cluster.credentials)
     load.start_transactions()
     load.start_jobs(lambda: next(iter(list(cluster.old_nodes.values())), None))
-    if load.coordination:
-        load.coordination.write_pairs()
-    backups = Backups(cluster, load, choice) if has_command("restore") else None
+    load.coordination.write_pairs()
+    backups = Backups(cluster, load, choice)
     faults = Faults(cluster, commands, choice("faults"), strangers)
-    flooder = Flooder(load.hosts, choice("flood"), journal, flooding_user) if has_command("quota") else None
-    quotas = QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder else None
+    flooder = Flooder(load.hosts, choice("flood"), journal, flooding_user)
+    quotas = QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user)
     faults.inject_first()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
@@ -94,14 +93,12 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     users = Users(cluster, commands, choice("users"))
     if secure:
         threads.append(journal.repeat(users.change_one, 1.5, stop))
-    if compression:
-        compression.start()
+    compression.start()
     time.sleep(seconds)
     faults.rest_s = OVERTIME_REST_S
     load.await_progress()
     stop.set()
-    if compression:
-        compression.stop()
+    compression.stop()
     for thread in threads:
         thread.join()
     try:
@@ -110,14 +107,13 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
             faults.inject_last(wipes=seed_kinds.wants_wipe(seed))
         else:
             recovery.heal(cluster, commands)
-        if backups:
-            backups.stop()
-        sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder, compression) if user])
+        backups.stop()
+        sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder, compression)])
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
         sharing.join()
         faults.sick.progress.check_nothing_is_lost()
         recovery.check_nothing_is_locked(cluster)
-        restores = journal.spawn(lambda: backups and backups.check(choice("restore"), 1 + int(seconds) // 20))
+        restores = journal.spawn(lambda: backups.check(choice("restore"), 1 + int(seconds) // 20))
         users.check()
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
@@ -125,7 +121,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         if cluster.is_unaided:
             check_nothing_is_left(cluster)
         recovery.check_spread(cluster, commands)
-        if can_export_folders(PROGRAMS) and not cluster.is_unaided:
+        if not cluster.is_unaided:
             LostWrites(cluster, commands, choice("lost writes")).check()
         recovery.check_failover(cluster, choice("failover"))
     finally:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from journal import Journal
-from killed_rollback import EXTRA_KEYS, kill_after_saving, whole_rollback
+from killed_rollback import EXTRA_KEYS, WHOLE_ROLLBACK, kill_after_saving
 from nodes import Cluster
 
 LASTING_TTL_MS = 1_800_000  # longer than the check
@@ -25,7 +25,7 @@ class UndoneRollback:
     def check(self, choice: random.Random, journal: Journal) -> None:
         mistakes = self._make_mistakes(choice)
         before, undo = self._records(), self._target.folder / "rollback-undo.jsonl"
-        kill_after_saving(self._target, ["restore", str(self._backup), *whole_rollback()], undo,
+        kill_after_saving(self._target, ["restore", str(self._backup), *WHOLE_ROLLBACK], undo,
                           choice.randint(EXTRA_KEYS, mistakes), choice.uniform(0, LONGEST_KILL_DELAY_S))
         changed = self._differences(before)
         kill_after_saving(self._target, ["undo", str(undo)], self._target.folder / "redo.jsonl",

@@ -17,7 +17,6 @@ import distrikv
 import zmq
 from clients import Failed, curl
 from footprint import NODE_PORTS
-from load import has_command
 from nodes import Cluster, connect, log_in
 
 KEYS, FILES, BURST = 500, 8, 24
@@ -34,13 +33,11 @@ class Visitors:
         self.visits: dict[Callable[[], None], float] = {
             self.keys: 0.3, self.batches: 1, self.ranges: 2, self.files: 3, self.terraform: 3, self.lease: 2, self.library: 2,
             self.burst: 5, self.monitor: 3, self.abort_http: 0.5, self.abort_zeromq: 1, self.knock: 1, self.kill_command: 4,
-            self.operate: 5, self.back_up: 30, self.fail_over: 45}
+            self.operate: 5, self.back_up: 30, self.fail_over: 45, self.exceed_quotas: 0.5, self.usage: 10}
         for number in range(FILES):
             self._curl("PUT", f"/v1/files/file/{number}", FILE)
-        if has_command("quota"):
-            self._run("quota", "set", CACHE, "1MiB", "--evict")
-            self._run("quota", "set", LIMITED, "256KiB")
-            self.visits.update({self.exceed_quotas: 0.5, self.usage: 10})
+        self._run("quota", "set", CACHE, "1MiB", "--evict")
+        self._run("quota", "set", LIMITED, "256KiB")
 
     def _host(self) -> str:
         return self.choice.choice(list(self.cluster.hosts.values()))
