@@ -61,11 +61,15 @@ struct RemoveOptions {
   std::string end{};        ///< only keys before this one; empty: no end
   bool everything = false;  ///< must be said where none of these limits it
   std::string cursor{};     ///< of the call before; empty: from the first key on
+  /// Also removes the job queues that the range covers, as `everything` does. Otherwise a queue is spared,
+  /// unless the range lies within it.
+  bool with_queues = false;
 };
 
 struct RemovedKeys {
   std::uint64_t removed = 0;
   std::string cursor;  ///< for the next call, with the same options; empty: all is done
+  std::vector<std::string> spared_queues{};  ///< by name; no other call repeats them
 };
 
 /// Keys from `low` to before `high`, which has no end where it is empty.
