@@ -15,6 +15,9 @@ namespace {
 constexpr std::uint64_t kSlackDivisor = 10;
 // See Operation::uses_quota_reserve. It takes four of the largest values.
 constexpr std::uint64_t kQuotaReserveBytes = std::uint64_t{64} << 20;
+// The smallest job has 57 bytes, and 378 with its hold and its tries. A prefix may also be 20 % over its
+// limit.
+constexpr std::uint64_t kMostJobGrowth = 8;
 // Q3: how long growth waits for the first complete count after a restart. Requests wait for 4 s.
 constexpr Duration kFirstCountPatience = 3s;
 constexpr Duration kRefusingTime = 1min;
@@ -142,13 +145,20 @@ std::uint64_t QuotaAccount::window() const {
   return quota_.max_bytes / kSlackDivisor / context_.topology->nodes.size();
 }
 
-QuotaAccount::Verdict QuotaAccount::judge(std::uint64_t growth, bool uses_reserve) const {
+/// A quota may be set far below what its prefix holds, and a queue needs the reserve to drain.
+std::uint64_t QuotaAccount::limit_with(Reserve reserve, const Totals& known) const {
+  if (reserve == Reserve::none) return quota_.max_bytes;
+  const std::uint64_t admitted = std::max(quota_.max_bytes, lowest_bytes(known));
+  const std::uint64_t factor = reserve == Reserve::for_jobs ? kMostJobGrowth : 1;
+  return std::min(admitted, (UINT64_MAX - kQuotaReserveBytes) / factor) * factor + kQuotaReserveBytes;
+}
+
+QuotaAccount::Verdict QuotaAccount::judge(std::uint64_t growth, Reserve reserve) const {
   const Totals known = totals();
-  // A quota may be set far below what its prefix holds, and a queue needs the reserve to drain.
-  const std::uint64_t limit =
-      uses_reserve ? std::max(quota_.max_bytes, lowest_bytes(known)) + kQuotaReserveBytes : quota_.max_bytes;
-  if ((quota_.evicts ? known.fixed_bytes : known.bytes) + growth > limit) return Verdict::refuse;
-  if (!uses_reserve && (known.is_counting ? waits_for_count(growth) : waits_for_eviction(known.bytes)))
+  if ((quota_.evicts ? known.fixed_bytes : known.bytes) + growth > limit_with(reserve, known))
+    return Verdict::refuse;
+  if (reserve == Reserve::none &&
+      (known.is_counting ? waits_for_count(growth) : waits_for_eviction(known.bytes)))
     return Verdict::wait;
   const bool has_window = !slot_ && context_.has_peers && context_.rules.window;
   return has_window && grown_ - grown_acknowledged_ > window() ? Verdict::wait : Verdict::pass;

@@ -48,6 +48,8 @@ struct QuotaContext {
 class QuotaAccount {
  public:
   enum class Verdict : std::uint8_t { pass, wait, refuse };
+  /// How far a write may exceed the limit. See "Writes" in README.md.
+  enum class Reserve : std::uint8_t { none, fixed, for_jobs };
   struct Share {
     peer::QuotaSum sum{};
     std::uint64_t known_bytes = 0;  // the last complete count, or the running one if that is higher
@@ -80,7 +82,7 @@ class QuotaAccount {
   // Writes.
 
   /// For a write that adds `growth` bytes.
-  Verdict judge(std::uint64_t growth, bool uses_reserve) const;
+  Verdict judge(std::uint64_t growth, Reserve reserve) const;
   /// Counts a refusal, and explains it.
   Error refuse(std::uint64_t growth);
 
@@ -128,6 +130,7 @@ class QuotaAccount {
   Totals totals() const;
   bool is_nearly_full() const;
   std::uint64_t window() const;
+  std::uint64_t limit_with(Reserve reserve, const Totals& known) const;
   bool waits_for_count(std::uint64_t growth) const;
   bool waits_for_eviction(std::uint64_t bytes) const;
   std::uint64_t lowest_bytes(const Totals& known) const;

@@ -17,6 +17,17 @@ using QuotaVerdict = QuotaAccount::Verdict;
 constexpr Duration kEvictionPatience = 1s;
 // Tells the ledger that this primary still serves.
 constexpr Duration kPublishInterval = 200ms;
+// Every key of a job queue has this: see gateway/common/queue/README.md.
+constexpr std::string_view kQueueKeyMark = "}.queue/";
+// Holds, tries and short errors are smaller. So is the growth of a revival, which is at most a byte per job.
+constexpr std::uint64_t kMaxJobStepBytes = 1024;
+
+/// `added_bytes`: the value's size, or the batch's growth if that is known and less.
+QuotaAccount::Reserve quota_reserve_of(const Operation& operation, std::uint64_t added_bytes) {
+  if (!operation.uses_quota_reserve) return QuotaAccount::Reserve::none;
+  const bool is_job_step = added_bytes <= kMaxJobStepBytes && operation.key.contains(kQueueKeyMark);
+  return is_job_step ? QuotaAccount::Reserve::for_jobs : QuotaAccount::Reserve::fixed;
+}
 
 std::uint64_t bytes_after_event(const Event& event) {
   return event.type == EventType::put ? event.key.size() + event.value.size() : 0;
@@ -138,17 +149,18 @@ bool ShardQuotas::must_wait(const rpc::Request& request, TimePoint now) {
     const bool is_put = operation.code == OpCode::put;
     if (!is_put && operation.code != OpCode::increment) continue;
     const std::uint64_t bytes = operation.key.size() + (is_put ? operation.value.size() : 1);
+    const auto reserve = quota_reserve_of(operation, operation.value.size());
     std::optional<std::uint64_t> before;
     bool waits = false;
     for (const Entry* entry = innermost(operation.key); entry != nullptr; entry = entry->outer) {
       const QuotaAccount& account = entry->count->account();
       auto lock = ledger_.lock(now);
-      if (account.judge(bytes, operation.uses_quota_reserve) == QuotaVerdict::pass) continue;
+      if (account.judge(bytes, reserve) == QuotaVerdict::pass) continue;
       lock.unlock();
       if (!before) before = stored_charge(operation.key).value_or(QuotaCharge{}).bytes;
       if (bytes <= *before) break;
       lock.lock();
-      const QuotaVerdict verdict = account.judge(bytes - *before, operation.uses_quota_reserve);
+      const QuotaVerdict verdict = account.judge(bytes - *before, reserve);
       if (verdict == QuotaVerdict::wait) ledger_.wake_later(state_.self.shard);
       waits = verdict == QuotaVerdict::wait || (waits && verdict == QuotaVerdict::pass);
       if (verdict == QuotaVerdict::refuse) break;
@@ -162,21 +174,23 @@ bool ShardQuotas::must_wait(const rpc::Request& request, TimePoint now) {
 std::optional<Error> ShardQuotas::refusal(const Operation& operation, std::size_t value_bytes,
                                           const WriteBatch& pending, bool is_part) {
   const std::uint64_t bytes = operation.key.size() + value_bytes;
+  const auto reserve = quota_reserve_of(operation, value_bytes);
   std::optional<Error> delay;
   std::optional<std::uint64_t> before;
   for (Entry* entry = innermost(operation.key); entry != nullptr; entry = entry->outer) {
     QuotaAccount& account = entry->count->account();
     auto lock = ledger_.lock();
-    if (account.judge(pending.bytes() + bytes, operation.uses_quota_reserve) == QuotaVerdict::pass) continue;
+    if (account.judge(pending.bytes() + bytes, reserve) == QuotaVerdict::pass) continue;
     lock.unlock();
     if (!before) before = bytes_after(pending, operation.key);
     if (bytes <= *before) return std::nullopt;
     const std::int64_t growth = entry->pending_bytes + static_cast<std::int64_t>(bytes - *before);
     if (growth <= 0) continue;
+    const auto added = static_cast<std::uint64_t>(growth);
     lock.lock();
     const QuotaVerdict verdict =
-        account.judge(static_cast<std::uint64_t>(growth), operation.uses_quota_reserve);
-    if (verdict == QuotaVerdict::refuse) return account.refuse(static_cast<std::uint64_t>(growth));
+        account.judge(added, quota_reserve_of(operation, std::min<std::uint64_t>(added, value_bytes)));
+    if (verdict == QuotaVerdict::refuse) return account.refuse(added);
     if (verdict == QuotaVerdict::wait && is_part)
       delay = Error{Errc::unavailable, "a quota is being counted, or is evicting keys; retry"};
   }

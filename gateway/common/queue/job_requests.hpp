@@ -58,8 +58,8 @@ void add_read(RequestBuilder& batch, const Queue& queue, const JobPath& job);
 void add_set_aside(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
                    const Tries& tries, std::string error);
 
-/// Only an error of up to this size may exceed a full quota. Longer ones would use up the reserve that takes
-/// need.
+/// Only an error of up to this size may exceed a full quota. Its reserve for jobs allows for no more: see
+/// actors/quota/README.md.
 inline constexpr std::size_t kShortJobErrorBytes = 100;
 
 /// How a worker ends a try without finishing the job.

@@ -39,9 +39,9 @@ class QuotaReserve : public ::testing::Test {
     account_.review();
   }
 
-  void expect_reserve(std::uint64_t mib) const {
-    EXPECT_EQ(account_.judge(mib * kMib, true), QuotaAccount::Verdict::pass);
-    EXPECT_EQ(account_.judge(mib * kMib + 1, true), QuotaAccount::Verdict::refuse);
+  void expect_reserve(std::uint64_t mib, QuotaAccount::Reserve reserve = QuotaAccount::Reserve::fixed) const {
+    EXPECT_EQ(account_.judge(mib * kMib, reserve), QuotaAccount::Verdict::pass);
+    EXPECT_EQ(account_.judge(mib * kMib + 1, reserve), QuotaAccount::Verdict::refuse);
   }
 
   void fail_over() { ++context_.sources[kOnly].epoch.value; }
@@ -52,7 +52,7 @@ class QuotaReserve : public ::testing::Test {
 
 TEST_F(QuotaReserve, CountsFromTheLowestTotalAboveTheLimit) {
   report(200);
-  EXPECT_EQ(account_.judge(1, false), QuotaAccount::Verdict::refuse);
+  EXPECT_EQ(account_.judge(1, QuotaAccount::Reserve::none), QuotaAccount::Verdict::refuse);
   expect_reserve(64);
   report(260);
   expect_reserve(4);
@@ -79,6 +79,14 @@ TEST_F(QuotaReserve, CountsFromTheLimitOnceThePrefixHasFitted) {
   fail_over();
   report(60);
   expect_reserve(5);
+}
+
+TEST_F(QuotaReserve, ForJobsGrowsWithWhatTheQuotaHasAdmitted) {
+  report(200);
+  expect_reserve(7 * 200 + 64, QuotaAccount::Reserve::for_jobs);
+  report(1);
+  report(65);
+  expect_reserve(7, QuotaAccount::Reserve::for_jobs);
 }
 
 }  // namespace
