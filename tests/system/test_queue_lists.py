@@ -72,8 +72,8 @@ class OpenCluster(ListsTest):
     def test_lists_and_actions(self):
         self.nodes = self.cluster()
         for check in (self.check_folders, self.check_queues_among_many_keys, self.check_jobs, self.check_a_long_queue, self.check_previews,
-                      self.check_dead_jobs, self.check_that_a_revival_ends, self.check_the_pause, self.check_metrics, self.check_retries,
-                      self.check_bad_input):
+                      self.check_dead_jobs, self.check_that_a_revival_ends, self.check_that_a_list_ends, self.check_the_pause, self.check_metrics,
+                      self.check_an_emptied_queue, self.check_retries, self.check_bad_input):
             with self.subTest(check.__name__):
                 check()
 
@@ -148,6 +148,41 @@ class OpenCluster(ListsTest):
         self.assertEqual(self.send(200, "POST", f"/v1/dead/again?cursor={cursor}").json(), {"revived": 1})
         self.assertEqual([(job["id"], job.get("error")) for job in self.get("/v1/dead/again")["items"]], [(first[17:], None), (again[17:], "x")])
 
+    def check_that_a_list_ends(self) -> None:
+        """Each listed job moves to the list's end. The last job is from a clock that is far ahead, so no name can be the bound."""
+        for state, folder, step in ("dead", "dead", "dead=true"), ("ready", "ready", "delay=0s"), ("held", "ready", "hold=1h"), ("delayed", "later", "delay=1h"):
+            queue = f"ends/{state}"
+            target = f"/v1/dead/{queue}?limit=1" if state == "dead" else f"/v1/jobs/{queue}?limit=1&state={state}"
+            ids, receipts = [self.add(queue) for _ in range(3)], []
+            for _ in ids:
+                receipts.append(self.take(queue))
+                self.send(204, "POST", f"/v1/receipts/{receipts[-1]}?{step}")
+            ahead = job_name(0, 3_000_000_000_000_000)
+            self.put({f"{base(queue)}{one}/{ahead}": "" for one in (folder, "holds")[:1 + (state == "held")]})
+            listed, query = [], ""
+            while query is not None and len(listed) < 10:
+                page = self.get(target + query)
+                query = f"&cursor={page['cursor']}" if "cursor" in page else None
+                for job in page["items"]:
+                    listed.append(job["id"])
+                    if state == "dead":
+                        self.send(200, "POST", f"/v1/dead/{queue}?id={job['id']}")
+                    elif state == "held" and receipts:
+                        self.send(204, "POST", f"/v1/receipts/{receipts.pop(0)}?delay=0s")
+                    else:
+                        self.add(queue)
+                    self.send(204, "POST", f"/v1/receipts/{self.take(queue)}?{step}")
+            self.assertEqual(listed[-1], ahead[17:], state)
+            self.assertEqual(listed[:-1], ids if state != "ready" else ids[:len(listed) - 1], state)
+
+    def check_an_emptied_queue(self) -> None:
+        """The record of its add is left. The metrics keep it, so that alerts see its zeros."""
+        self.add("emptied/q", headers={"Idempotency-Key": "one"})
+        self.assertEqual(self.names("emptied/"), ["emptied/q"])
+        self.send(204, "DELETE", f"/v1/receipts/{self.take('emptied/q')}")
+        self.assertEqual(self.names("emptied/"), [])
+        self.assertEqual(self.metrics("folder=emptied/")['ready_jobs{queue="emptied/q"}'], 0)
+
     def check_the_pause(self):
         self.add("pause")
         for _ in range(2):
@@ -202,6 +237,16 @@ class Revival(ListsTest):
             self.send(201, "PUT", dead + job_name(0, time.time_ns() // 1000), b"")  # as the first job's next death, but sooner
             self.assertEqual(sum(page["revived"] for page in revival.result()), 30)
         self.assertEqual(self.get("/v1/queues/q")["dead"], 1)
+
+    def test_one_that_cannot_finish_fails(self) -> None:
+        self.nodes = self.cluster(*ONE_NODE)
+        self.succeeds(self.nodes.cli("quota", "set", f"{base('q')}ready/", "1B"))  # its reserve takes four of the jobs
+        for number in range(5):
+            self.send(201, "PUT", f"/v1/kv/{urllib.parse.quote(base('q'))}dead/{job_name(number)}", bytes(15 * MIB))
+        self.assertIn("4 jobs were done", self.send(507, "POST", "/v1/dead/q").json()["error"]["message"])
+        self.assertEqual(self.nodes.cli("queue", "revive", "q").returncode, 3)
+        self.send(200, "DELETE", f"/v1/kv?prefix={urllib.parse.quote(base('q'))}ready/")
+        self.assertEqual(self.send(200, "POST", "/v1/dead/q?cursor=00").json(), {"revived": 1})
 
 
 class Outage(ListsTest):

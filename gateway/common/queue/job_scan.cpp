@@ -131,8 +131,10 @@ Result<JobPage> read_job_page(const Scanner& scan, const Queue& queue, const Pag
     std::string name = item.key.substr(options.prefix.size());
     if (!is_job_name(name)) continue;
     const bool is_due = asked.folder == Folder::ready || time_of(name) <= asked.now_us;
-    page.jobs.push_back(
-        {std::move(name), static_cast<std::size_t>(parse_counter(item.value).value_or(0)), is_due});
+    page.jobs.push_back({.name = std::move(name),
+                         .bytes = static_cast<std::size_t>(parse_counter(item.value).value_or(0)),
+                         .is_due = is_due,
+                         .version = item.version});
   }
   if (const auto marked = mark_held_jobs(scan, queue, page); !marked) return marked.error();
   return page;

@@ -33,6 +33,7 @@ struct JobPage {
     std::size_t bytes = 0;
     bool is_due = true;
     bool is_held = false;  // only known if it is due
+    Position version{};
   };
   std::vector<Job> jobs;
   std::optional<std::string> next;  // the `from` of the next page, if there is one

@@ -1,6 +1,7 @@
 #include "gateway/server/http/queues/dead_jobs.hpp"
 
 #include <algorithm>
+#include <fmt/core.h>
 
 #include "gateway/common/json/json_writer.hpp"
 #include "gateway/common/queue/job_requests.hpp"
@@ -15,8 +16,16 @@ constexpr std::size_t kDeadJobsChangeJsonBytes = 256;
 /// A revival takes up to four operations, with its content type.
 static_assert(4 * kMaxScanItems <= kMaxOperations);
 
-/// Revives or drops dead jobs, each page in one atomic batch. It ends at the job that was the last when it
-/// began, because a revived job may die again at once, under a newer name.
+/// The CLI, the libraries and the dashboard follow cursors, but send none at first, and wait for only
+/// seconds. Nothing but their headers tells them from a caller that takes a 200 for the end.
+bool is_paging_client(const Fields& fields) {
+  if (!fields.user_agent) return fields.accept_encoding.empty();  // the CLI and Python
+  return *fields.user_agent == "distrikv" || fields.user_agent->starts_with("Go-http-client/") ||
+         fields.has_accept_language;  // fetch()
+}
+
+/// Revives or drops dead jobs, each page in one atomic batch. It leaves those that have died since it
+/// began, because a revived job may die again at once.
 class DeadJobsChange {
  public:
   /// A null `id` means all jobs. All arguments must outlive it.
@@ -24,14 +33,16 @@ class DeadJobsChange {
                  const std::string* id, JobCursor cursor)
       : context_(context), request_(request), queue_(queue), id_(id), cursor_(std::move(cursor)) {}
 
-  Result<Answer> run() {
+  /// `takes_cursor`: it may succeed before it is done.
+  Result<Answer> run(bool takes_cursor) {
     if (const auto found = find_last(); !found) return found.error();
     const auto until = deadline();
     while (!is_done()) {
       const auto changed = change_page();
       if (!changed && changed_ == 0) return changed.error();
+      if (!takes_cursor && !changed) return unfinished(changed.error());
       // The next request meets the error again.
-      if (!changed || std::chrono::steady_clock::now() >= until) break;
+      if (takes_cursor && (!changed || std::chrono::steady_clock::now() >= until)) break;
     }
     if (is_done() && id_ != nullptr && changed_ == 0)
       return Error{Errc::not_found, "the queue has no dead job with this id"};
@@ -48,6 +59,15 @@ class DeadJobsChange {
   bool is_done() const { return cursor_.last.empty(); }
   std::chrono::steady_clock::time_point deadline() const {
     return std::chrono::steady_clock::now() + context_.options.call_timeout / 2;
+  }
+
+  /// The codes of a refusal would say that nothing was written.
+  Error unfinished(const Error& why) const {
+    const bool is_refusal =
+        why.code == Errc::unavailable || why.code == Errc::overloaded || why.code == Errc::repeat;
+    return {is_refusal ? Errc::unknown_outcome : why.code,
+            fmt::format("{}; {} jobs were done before that. Repeat the request to continue", why.message,
+                        changed_)};
   }
 
   ScanOptions keys_of(jobs::Folder folder, std::string_view from) const {
@@ -74,10 +94,6 @@ class DeadJobsChange {
   /// If another request has changed one of its jobs, the page remains to be done.
   Result<void> change_page() {
     DKV_TRY(ScanResult page, read_page());
-    // Just behind this page, so that a node which misreads the cursor's end skips no job.
-    std::string next = page.cursor.empty()  ? ""
-                       : page.items.empty() ? page.cursor.substr(folder_bytes_)
-                                            : std::string(name_of(page.items.back())) + '\0';
     jobs::RequestBuilder batch;
     std::uint64_t count = 0;
     for (rpc::ScanItem& item : page.items) {
@@ -89,13 +105,17 @@ class DeadJobsChange {
     if (const auto done = execute(std::move(batch)); !done)
       return done.error().code == Errc::condition_failed ? Result<void>() : done;
     changed_ += count;
-    cursor_.from = std::move(next);
-    if (page.cursor.empty()) cursor_.last.clear();
+    if (page.cursor.empty()) {
+      cursor_.last.clear();
+    } else {
+      cursor_.from = page.cursor.substr(folder_bytes_);
+    }
     return {};
   }
 
   bool is_wanted(const rpc::ScanItem& item) const {
-    return jobs::is_job_name(name_of(item)) && (id_ == nullptr || jobs::id_of(name_of(item)) == *id_);
+    return cursor_.covers(item.version) && jobs::is_job_name(name_of(item)) &&
+           (id_ == nullptr || jobs::id_of(name_of(item)) == *id_);
   }
 
   /// Names begin with a time, so an id needs a search.
@@ -112,8 +132,8 @@ class DeadJobsChange {
     return scan_(search);
   }
 
-  /// Nodes of 0.8.0 leave a job's error behind. A job and its error are written together, and no name returns
-  /// to dead/. So an error is orphaned for good if a later scan lacks its job.
+  /// Data that 0.8.0 has stored may have errors without a job. A job and its error are written together, and
+  /// no name returns to dead/. So an error is orphaned for good if a later scan lacks its job.
   Result<void> delete_orphaned_errors() const {
     ScanOptions options = keys_of(jobs::Folder::errors, "");
     const auto until = deadline();
@@ -163,8 +183,9 @@ Result<Answer> change_dead_jobs(const Context& context, const Request& request, 
   if (id != nullptr && !jobs::is_job_id(*id))
     return Error{Errc::bad_request, "the parameter 'id' must be a job's id: 24 lowercase hex digits"};
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::put));
-  DKV_TRY(JobCursor cursor, JobCursor::read(parameters));
-  return DeadJobsChange(context, request, queue, id, std::move(cursor)).run();
+  DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
+  const bool takes_cursor = parameters.find("cursor") != nullptr || is_paging_client(request.fields);
+  return DeadJobsChange(context, request, queue, id, std::move(cursor)).run(takes_cursor);
 }
 
 }  // namespace

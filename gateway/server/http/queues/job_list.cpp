@@ -33,12 +33,16 @@ class JobList {
     JobState state = JobState::ready;
     std::size_t limit = 0;
     std::size_t preview_bytes = 0;
-    std::string from{};
+    JobCursor cursor{};
   };
 
   /// The first three must outlive it.
   JobList(const Context& context, const Request& request, const jobs::Queue& queue, Asked asked)
-      : context_(context), request_(request), queue_(queue), asked_(std::move(asked)), next_(asked_.from) {}
+      : context_(context),
+        request_(request),
+        queue_(queue),
+        asked_(std::move(asked)),
+        next_(asked_.cursor.from) {}
 
   Result<Answer> run() && {
     const auto until = std::chrono::steady_clock::now() + context_.options.call_timeout / 2;
@@ -49,7 +53,7 @@ class JobList {
     } while (next_ && listed_ < asked_.limit && bytes_ < kScanPageBytes &&
              std::chrono::steady_clock::now() < until);
     json_.close_array();
-    if (next_) json_.plain_text("cursor", JobCursor{*next_}.text());
+    if (next_) json_.plain_text("cursor", JobCursor{*next_, asked_.cursor.began_at}.text());
     return json_answer(std::move(json_).finish());
   }
 
@@ -101,7 +105,7 @@ class JobList {
             jobs::read_job_page(scan_, queue_, {folder, from, kMaxScanItems, wants_due ? now_us_ : 0}));
     for (jobs::JobPage::Job& job : page.jobs) {
       if (wants_due && !job.is_due) return {};
-      if (job.is_held == (asked_.state == JobState::held))
+      if (asked_.cursor.covers(job.version) && job.is_held == (asked_.state == JobState::held))
         found.push_back({{folder, std::move(job.name)}, job.bytes});
     }
     if (page.next && (!next_ || *page.next < *next_)) next_ = std::move(page.next);
@@ -176,8 +180,7 @@ Result<Answer> list_jobs(const Context& context, const Request& request, const T
   DKV_TRY(asked.state, is_dead ? JobState::dead : read_job_state(parameters.find("state")));
   DKV_TRY(asked.limit, read_whole_number(parameters, "limit", kMaxScanItems, kDefaultJobsListed));
   DKV_TRY(asked.preview_bytes, read_whole_number(parameters, "preview", kMaxValueBytes, kMaxValueBytes, 0));
-  DKV_TRY(JobCursor cursor, JobCursor::read(parameters));
-  asked.from = std::move(cursor.from);
+  DKV_TRY(asked.cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
   return JobList(context, request, queue, std::move(asked)).run();
 }
 

@@ -22,11 +22,19 @@ void write_queue_counts(JsonWriter& json, const jobs::QueueCounts& counts) {
   if (counts.is_paused) json.boolean("paused", true);
 }
 
+/// Such a queue may still have keys, as the records of idempotent adds. The metrics keep it meanwhile: with a
+/// gap in place of its zeros, an alert over a span of time would see only the earlier jobs.
+bool is_unused_queue(const jobs::QueueCounts& counts) {
+  return counts.ready + counts.held + counts.delayed + counts.dead == 0 && !counts.is_capped &&
+         !counts.is_paused;
+}
+
 Result<Answer> folder_counts(const Context& context, const Request& request, const std::string& folder) {
   DKV_TRY(const QueueList list, list_queues(context, request, {folder}));
   JsonWriter json((list.queues.size() + 1) * kUsualQueueJsonBytes);
   json.open_array("queues");
   for (const auto& [name, counts] : list.queues) {
+    if (is_unused_queue(counts)) continue;
     json.open_object();
     json.text("name", name);
     write_queue_counts(json, counts);

@@ -1,5 +1,7 @@
 #include "gateway/server/http/queues/queue_request.hpp"
 
+#include <algorithm>
+
 #include "gateway/server/http/queues/job_api.hpp"
 #include "gateway/text/utf8.hpp"
 #include "gateway/text/utf8_prefix.hpp"
@@ -7,6 +9,36 @@
 #include "topology/access/keys.hpp"
 
 namespace dkv::http {
+
+namespace {
+
+/// What follows the last zero byte. Empty if there is none.
+std::string_view last_cursor_part(std::string_view bytes) {
+  const std::size_t zero = bytes.rfind('\0');
+  return zero == std::string_view::npos ? std::string_view() : bytes.substr(zero + 1);
+}
+
+/// Removes it, with the zero byte, which must exist.
+std::string take_last_cursor_part(std::string& bytes) {
+  std::string part(last_cursor_part(bytes));
+  bytes.resize(bytes.size() - part.size() - 1);
+  return part;
+}
+
+/// No key of the queue has a higher version, and all later writes do, also after a failover or a migration.
+Result<Position> position_of_queue(const jobs::Scanner& scan, const jobs::Queue& queue) {
+  ScanOptions options;
+  options.prefix = queue.pause_key();
+  options.keys_only = true;
+  options.session = std::make_shared<Session>();
+  options.session_is_place = false;
+  if (const auto page = scan(options); !page) return page.error();
+  Position newest;
+  for (const auto& [shard, position] : options.session->seen) newest = std::max(newest, position);
+  return newest;
+}
+
+}  // namespace
 
 Result<jobs::Queue> admitted_queue(const Context& context, const Request& request, OpCode code) {
   if (!request.body.empty()) return no_body_expected();
@@ -42,20 +74,34 @@ std::string_view preview_of(std::string_view value, std::size_t bytes) {
   return bytes < value.size() && is_utf8(value) ? utf8_prefix(value, bytes) : value.substr(0, bytes);
 }
 
-Result<JobCursor> JobCursor::read(const Parameters& parameters) {
-  const std::string* text = parameters.find("cursor");
-  if (text == nullptr) return JobCursor{};
-  JobCursor cursor{from_hex(*text)};
-  const std::size_t zero = cursor.from.rfind('\0');
-  if (zero != std::string::npos && jobs::is_job_name(cursor.from.substr(zero + 1)))
-    cursor = {cursor.from.substr(0, zero), cursor.from.substr(zero + 1)};
-  if (cursor != JobCursor{} && cursor.from.size() <= kMaxKeyBytes) return cursor;
-  return Error{Errc::bad_request, "the parameter 'cursor' is invalid; use the cursor of the previous answer"};
+Result<JobCursor> JobCursor::read(const Parameters& parameters, const jobs::Scanner& scan,
+                                  const jobs::Queue& queue) {
+  JobCursor cursor;
+  std::optional<Position> began_at;
+  if (const std::string* text = parameters.find("cursor")) {
+    cursor.from = from_hex(*text);
+    const bool is_hex = !cursor.from.empty();
+    if (jobs::is_job_name(last_cursor_part(cursor.from))) cursor.last = take_last_cursor_part(cursor.from);
+    began_at = parse_position(last_cursor_part(cursor.from));
+    if (began_at) take_last_cursor_part(cursor.from);
+    if (!is_hex || cursor.from.size() > kMaxKeyBytes)
+      return Error{Errc::bad_request,
+                   "the parameter 'cursor' is invalid; use the cursor of the previous answer"};
+  }
+  DKV_TRY(cursor.began_at, began_at ? Result<Position>(*began_at) : position_of_queue(scan, queue));
+  return cursor;
 }
 
+/// A node of 0.9.0 takes `began_at` for a part of `from`, and would skip a job of exactly that name. So such
+/// a name becomes a key just before it.
 std::string JobCursor::text() const {
-  // No job's name sorts before a zero byte.
-  return to_hex(last.empty() && !from.empty() ? from : from + '\0' + last);
+  std::string bytes = from;
+  if (jobs::is_job_name(from)) {
+    --bytes.back();
+    bytes += '~';
+  }
+  bytes += '\0' + to_string(began_at);
+  return to_hex(last.empty() ? bytes : bytes + '\0' + last);
 }
 
 }  // namespace dkv::http

@@ -25,17 +25,21 @@ Result<std::vector<OperationResult>> execute_in_queue(const Context& context, co
 /// Text is cut between characters, so that it stays text.
 std::string_view preview_of(std::string_view value, std::size_t bytes);
 
-/// Where a request for jobs goes on. Both parts are what follows the folder in a key.
+/// Where a request for jobs goes on. Both names are what follows the folder in a key.
 struct JobCursor {
-  /// Empty without the parameter 'cursor'. Errors: bad_request.
-  static Result<JobCursor> read(const Parameters& parameters);
-  /// The hex digits of: from [zero byte, last]. To a node that knows no `last`, that is a key just after
-  /// `from`.
+  /// From the parameter 'cursor'. Without that, the request begins now, which takes one scan. Errors:
+  /// bad_request; those of the scan.
+  static Result<JobCursor> read(const Parameters& parameters, const jobs::Scanner& scan,
+                                const jobs::Queue& queue);
+  /// The hex digits of: from, zero byte, began_at [zero byte, last].
   std::string text() const;
-  bool operator==(const JobCursor&) const = default;
+  /// Whether a job with this version was there at the start. Each move writes it again, under a new name. So
+  /// without the newer ones no job is met twice, whatever the clocks say.
+  bool covers(Position version) const { return version <= began_at; }
 
   std::string from;
-  std::string last{};  // a job's name; empty: there is no end
+  Position began_at{};  // of the queue's shard
+  std::string last{};   // a job's name; empty: there is no end
 };
 
 }  // namespace dkv::http
