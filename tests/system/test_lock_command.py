@@ -194,6 +194,8 @@ class LockCommand(unittest.TestCase):
         holder.terminate()
         self.assertEqual(holder.wait(PATIENCE_S), 128 + signal.SIGTERM)
         self.assertFalse(is_running(int(holder.stdout.readline())))
+        done = self.lock("sleep 600 & echo $!; kill $$")
+        self.assertEqual((done.returncode, is_running(int(done.stdout))), (128 + signal.SIGTERM, False))
         done = self.lock("sleep 600 & echo $!", "--linger", "0", "--quiet")
         self.assertEqual((done.returncode, done.stderr, is_running(int(done.stdout))), (0, "", False))
 

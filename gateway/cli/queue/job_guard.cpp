@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/wait.h>
 
 #include "actors/runtime/timespec.hpp"
 #include "gateway/cli/child_command.hpp"
@@ -39,10 +40,9 @@ class JobGuard {
   void run(std::optional<std::chrono::milliseconds> time_limit) {
     const Time limit_at = time_limit ? now() + *time_limit : Time::max();
     while (command_ != 0 && !is_ending() && now() < limit_at) wait_until(limit_at);
-    if (command_ != 0) {
-      if (!is_ending()) outcome_.cause = JobOutcome::Cause::time_limit;
-      end_processes();
-    }
+    if (command_ != 0 && !is_ending()) outcome_.cause = JobOutcome::Cause::time_limit;
+    // A killed script could not end its programs, and they would run on beside the next try.
+    if (command_ != 0 || WIFSIGNALED(outcome_.wait_status)) end_processes();
     relay_.read_pipe();
     outcome_.stderr_tail = relay_.tail();
     relay_.step();

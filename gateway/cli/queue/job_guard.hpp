@@ -1,6 +1,6 @@
 // The process between `distrikv queue work` and one run of its command. It ends all the command's processes
-// at the time limit, on the worker's order, or when the worker has died. It also relays the command's stderr,
-// for as long as a process has that open.
+// at the time limit, on the worker's order, when the worker has died, or when a signal has killed the
+// command. It also relays the command's stderr, for as long as a process has that open.
 #pragma once
 
 #include <chrono>
