@@ -9,7 +9,7 @@ import sys
 import tempfile
 import urllib.parse
 
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually, freeze
+from nodes import PATIENCE_S, Cluster, eventually, freeze
 from system_test import SystemTest
 from test_lock_command import is_running
 
@@ -80,6 +80,7 @@ class OneNode(QueueTest):
                           f"{self.queue}|{second}|1|application/octet-stream|1048576|[a,b]",
                           f"{self.queue}|{third}|1|application/octet-stream|0|[a,b]"])
         self.assertEqual(self.counts(), EMPTY)
+        self.assertNotIn(self.queue, self.succeeds(self.nodes.cli("queue", "list")), "only the records of its adds are left")
 
     def test_once_adds_one_job_and_a_delayed_job_waits(self):
         self.assertEqual(self.add("now", "--once", ' "order" 17'), self.add("now", "--once", ' "order" 17'))
@@ -187,6 +188,17 @@ class OneNode(QueueTest):
         os.kill(guard, signal.SIGKILL)
         self.assertEqual((worker.wait(PATIENCE_S), list(map(is_running, pids))), (0, [False, False]))
         self.assertIn("guard", self.jobs("dead")[0]["error"])
+
+    def test_a_command_that_a_signal_kills_takes_its_processes_with_it(self) -> None:
+        self.add("job")
+        worker = self.start_worker("--until-empty", "--tries", "2", "--pause", "0", "--", "sh", "-c", FAMILY)
+        child, command = worker.stdout.readline().split()
+        for number in signal.SIGTERM, signal.SIGKILL:
+            os.kill(int(command), number)
+            self.assertIn(f"with signal {number.value}", worker.stderr.readline())
+            self.assertFalse(is_running(child))
+            child, _, command = worker.stdout.readline().partition(" ")
+        self.assertEqual(worker.wait(PATIENCE_S), 0)
 
     def test_the_time_limit_kills_a_child_that_ignores_sigterm(self):
         self.add("job")
@@ -336,21 +348,6 @@ class Clusters(QueueTest):
         eventually(lambda: self.counts() == EMPTY, "all jobs are finished")
         worker.terminate()
         self.assertEqual((worker.wait(PATIENCE_S), worker.stdout.read()), (0, ""))
-
-    def test_a_node_of_0_8_0_loses_no_job_and_stops_no_worker(self):
-        self.nodes = self.cluster(ONE_NODE, ["a"], start=False)
-        self.nodes.programs = self.release("7fdb8f0")
-        self.nodes.start("a")
-        self.nodes.wait_ready("a")
-        self.nodes.programs = PROGRAMS
-        ids = [self.add(code) for code in ("65", "75", "9", "0")]
-        done = self.run_queue("work", "--until-empty", "--tries", "2", "--hold", "1h", "--pause", "0", "--permanent-exit", "65", "--snooze-exit", "75",
-                              "--", "sh", "-c", 'exit "$(cat)"')
-        self.refused(done, 0, "a node before 0.9.0")
-        self.assertCountEqual([job["id"] for job in self.jobs("dead")], ids[:3])
-        self.assertRegex(self.succeeds(self.run_queue("show")), r"\n0 +0 +0 +3 +-\n$")
-        for done in self.run_queue("pause"), self.nodes.cli("queue", "list"):
-            self.refused(done, 2, "0.9.0")
 
     def test_a_list_without_a_shard_says_so_and_fails(self):
         self.nodes = self.cluster({"s": ["a"], "t": ["b"]}, ["a"])

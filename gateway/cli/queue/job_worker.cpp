@@ -211,7 +211,7 @@ void JobWorker::note_ended_receipt(Job& job) const {
   if (job.hold == Hold::lost) warn("job " + job.id + " was lost: its hold was not extended in time");
 }
 
-Result<int> JobWorker::carry_out(Job& job, JobVerdict verdict) {
+Result<int> JobWorker::carry_out(Job& job, const JobVerdict& verdict) {
   if (const auto settled = settle(job, verdict); !settled) return settled.error();
   if (!verdict.failure.empty()) {
     std::string text = "job " + job.id + " failed on try " + std::to_string(job.try_number) + " of " +
@@ -231,7 +231,7 @@ Result<int> JobWorker::carry_out(Job& job, JobVerdict verdict) {
   return verdict.exit_code;
 }
 
-Result<void> JobWorker::settle(Job& job, JobVerdict& verdict) {
+Result<void> JobWorker::settle(Job& job, const JobVerdict& verdict) {
   if (job.hold != Hold::held) return {};
   const auto began_at = client::boot_time();
   const auto gives_up = [&] {
@@ -245,13 +245,6 @@ Result<void> JobWorker::settle(Job& job, JobVerdict& verdict) {
     if (needs_extension(job) && nodes_->attempt(extension)) job.held_from = now;
   });
   if (reply) return {};
-  if (reply.error().code == Errc::bad_request &&
-      (verdict.step == JobStep::snooze || verdict.step == JobStep::set_aside)) {
-    verdict.step = JobStep::give_back;
-    auto given_back = settle(job, verdict);
-    warn("job " + job.id + " uses a try: a node before 0.9.0 cannot snooze it or set it aside at once");
-    return given_back;
-  }
   if (reply.error().code != Errc::condition_failed)
     return Error{reply.error().code, "job " + job.id + " may run again: " + reply.error().message};
   note_ended_receipt(job);

@@ -46,9 +46,8 @@ class JobWorker {
   Result<void> supervise(Job& job);
   Result<void> extend(Job& job, const std::function<bool()>& gives_up);
   /// Returns as run_job() does.
-  Result<int> carry_out(Job& job, JobVerdict verdict);
-  /// A node before 0.9.0 can neither snooze a job nor set it aside. The step then becomes a give-back.
-  Result<void> settle(Job& job, JobVerdict& verdict);
+  Result<int> carry_out(Job& job, const JobVerdict& verdict);
+  Result<void> settle(Job& job, const JobVerdict& verdict);
   bool needs_extension(const Job& job) const;
   QueueRequest extension_of(const Job& job) const;
   QueueRequest settlement_of(const Job& job, const JobVerdict& verdict) const;

@@ -17,11 +17,10 @@ namespace dkv::cli {
 namespace {
 
 constexpr CommandGroup kQueueGroup{"queue", "Add, run, inspect and manage the jobs of queues"};
-constexpr const char* kQueueExitCodes =
-    "0 success, 2 usage error, access denied or nodes before 0.8.0, 3 cluster unavailable";
+constexpr const char* kQueueExitCodes = "0 success, 2 usage error or access denied, 3 cluster unavailable";
 constexpr const char* kDeadJobExitCodes =
-    "0 success, 1 no such job was set aside, 2 usage error, access denied or nodes before 0.8.0, 3 cluster "
-    "unavailable or outcome unknown";
+    "0 success, 1 no such job was set aside, 2 usage error or access denied, 3 cluster unavailable or "
+    "outcome unknown";
 
 constexpr DurationRange kJobHoldRange{jobs::kMinJobHold, jobs::kMaxJobHold, "from 100ms to 24h"};
 constexpr DurationRange kJobDelayRange{kWaitRange.min, jobs::kMaxJobDelay,
@@ -77,8 +76,8 @@ class QueueAddCommand final : public Command {
                 "distrikv queue add shop/mail - --content-type application/json <mail.json\n"
                 "distrikv queue add shop/mail 'reminder 17' --delay 1h --once reminder-17\n",
             .exit_codes =
-                "0 success, 2 usage error, access denied or nodes before 0.8.0, 3 cluster unavailable, disk "
-                "or quota full, or outcome unknown"};
+                "0 success, 2 usage error or access denied, 3 cluster unavailable, disk or quota full, or "
+                "outcome unknown"};
   }
 
   void declare(Usage& usage) override {
@@ -137,8 +136,7 @@ class QueueListCommand final : public Command {
                 "distrikv queue list\n"
                 "distrikv queue list shop/\n",
             .exit_codes =
-                "0 success, 1 the list is incomplete, 2 usage error, access denied or nodes before 0.9.0, 3 "
-                "cluster unavailable"};
+                "0 success, 1 the list is incomplete, 2 usage error or access denied, 3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
@@ -153,11 +151,8 @@ class QueueListCommand final : public Command {
     if (!options.timeout) client.deadline = kQueueListTimeout;
     DKV_TRY(auto nodes, QueueNodes::find(client, folder_));
     const std::string target = nodes.target("queues") + (folder_.empty() ? "" : "/");
-    const auto reply = nodes.send({.method = "GET", .target = target, .patience = client.deadline});
-    if (!reply && reply.error().code == Errc::bad_request)
-      return Error{Errc::bad_request,
-                   "check the folder, and that all nodes have 0.9.0 or later: " + reply.error().message};
-    DKV_TRY(const Json list, object_in(reply));
+    DKV_TRY(const Json list,
+            object_in(nodes.send({.method = "GET", .target = target, .patience = client.deadline})));
     options.json ? print(list) : print_queue_counts(list.value("queues", Json::array()), true);
     if (list.contains("incomplete")) {
       warn("the list is incomplete: " + list.value("incomplete", ""));
@@ -221,12 +216,8 @@ class QueueShowCommand final : public Command {
     if (counts["paused"] == true)
       print_escaped("\nThe queue is paused. To resume it: distrikv queue resume " + quoted_for_shell(queue_));
     for (const char* state : kJobStates) {
-      const auto shown = limit_ == 0 || counts[state] == 0 ? Result<void>() : show_first_jobs(nodes, state);
-      if (shown) continue;
-      if (exit_code_of(shown.error().code) == kUnavailable) return shown.error();
-      // A node before 0.9.0 has only the counts.
-      warn("the jobs cannot be shown: " + shown.error().message);
-      break;
+      if (limit_ == 0 || counts[state] == 0) continue;
+      if (const auto shown = show_first_jobs(nodes, state); !shown) return shown.error();
     }
     return kOk;
   }
@@ -266,16 +257,13 @@ class QueueShowCommand final : public Command {
 template <bool kPauses>
 class QueuePauseCommand final : public Command {
   Help help() const override {
-    return {.group = &kQueueGroup,
-            .name = kPauses ? "pause" : "resume",
-            .summary = kPauses ? "Stop giving a queue's jobs to workers" : "End the pause of a queue",
-            .details =
-                "While a queue is paused, jobs can be added, and workers finish those that they hold. A node "
-                "before 0.9.0 ignores the pause.",
-            .examples = kPauses ? "distrikv queue pause shop/mail\n" : "distrikv queue resume shop/mail\n",
-            .exit_codes =
-                "0 success, 2 usage error, access denied or nodes before 0.9.0, 3 cluster unavailable or "
-                "outcome unknown"};
+    return {
+        .group = &kQueueGroup,
+        .name = kPauses ? "pause" : "resume",
+        .summary = kPauses ? "Stop giving a queue's jobs to workers" : "End the pause of a queue",
+        .details = "While a queue is paused, jobs can be added, and workers finish those that they hold.",
+        .examples = kPauses ? "distrikv queue pause shop/mail\n" : "distrikv queue resume shop/mail\n",
+        .exit_codes = "0 success, 2 usage error or access denied, 3 cluster unavailable or outcome unknown"};
   }
 
   void declare(Usage& usage) override { declare_queue(usage, queue_); }
@@ -382,9 +370,8 @@ class QueueWorkCommand final : public Command {
                 "distrikv queue work shop/mail -- ./send-mail.sh\n"
                 "distrikv queue work shop/mail --tries 10 --until-empty -- sendmail -t\n",
             .exit_codes =
-                "0 stopped or done, 2 usage error, access denied or nodes before 0.8.0, 3 cluster "
-                "unavailable, stdout closed or command stuck, 126 the command cannot be executed, 127 it "
-                "does not exist"};
+                "0 stopped or done, 2 usage error or access denied, 3 cluster unavailable, stdout closed or "
+                "command stuck, 126 the command cannot be executed, 127 it does not exist"};
   }
 
   void declare(Usage& usage) override {

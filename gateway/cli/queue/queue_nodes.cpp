@@ -32,7 +32,7 @@ Error error_in_reply(const client::HttpReply& reply, const std::string& node) {
     Json& error = body["error"];
     if (error["code"] == "https_required") return {Errc::unauthenticated, {}};
     if (error["code"] == "unknown_path")
-      return {Errc::bad_request, node + " does not know this request; upgrade all nodes to 0.9.0 or later"};
+      return {Errc::bad_request, node + " does not serve this request; a proxy may have changed its path"};
     for (auto number = static_cast<int>(kLastErrc); number > 0; --number) {
       const auto code = static_cast<Errc>(number);
       if (error["code"] == std::string(name_of(code))) return {code, error["message"].get<std::string>()};
