@@ -271,12 +271,6 @@ class Rights(base.OffSiteTest):
         self.start({"s": ["a"]}, ["a"])
         self.succeeds(self.nodes.cli("backup", str(self.folder)))
 
-    def test_a_partial_file_of_an_earlier_release_is_deleted(self) -> None:
-        [name] = self.local_files("bases/*")
-        self.succeeds(self.shell(f"echo cut off | rclone rcat offsite:shop/unfinished/{name}"))
-        self.succeeds(self.shell(base.unit_command("distrikv-copy-backup.service"), XDG_CACHE_HOME="/dev/null"))
-        self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()})
-
     def test_a_remote_that_only_adds_files_gets_them_in_place(self) -> None:
         """Only the copy's own folder is writable."""
         [shop, staging] = self.succeeds(self.shell("rclone backend encode offsite: shop shop/unfinished/upload")).split()

@@ -19,7 +19,7 @@ namespace {
 /// A rehearsed change is never proposed, so any number will do for it and for a keeper's folder.
 constexpr std::uint64_t kRehearsalId = 1;
 
-/// A node that reports no health, as older releases do, must still be able to take a lost node's place.
+/// A node that has not reported its health yet must still be able to take a lost node's place.
 NodeSurvey survey_of_survivors(const ClusterView& view) {
   NodeSurvey nodes = survey_of(view);
   for (auto& [node, facts] : nodes) {
