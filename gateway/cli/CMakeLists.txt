@@ -29,7 +29,7 @@ dkv_program(distrikv
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp data/range_snapshot.cpp
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
-    restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp
+    restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/undo_receipts.cpp
     restore/new_epochs.cpp restore/cluster_restore.cpp restore/last_values.cpp restore/setting_differences.cpp
     restore/prefix_restore.cpp restore/record_writer.cpp restore/restore_command.cpp
     restore/restore_job.cpp restore/restore_time.cpp restore/rollback_plan.cpp

@@ -5,6 +5,7 @@ import hashlib
 import itertools
 import json
 import pathlib
+import shutil
 import subprocess
 
 import distrikv
@@ -113,7 +114,8 @@ class ReleasedBackupWithAnUndoFile(ReleasedBackup):
         before = self.expected | {base64.b64encode(key).decode(): hashlib.sha256(value).hexdigest()[:16]
                                   for key, value in ((b"mixed/added", b"new"), (b"mixed/001", b"changed"))}
         del before[base64.b64encode(b"mixed/002").decode()]
-        released, redo = DATA / self.commit / "undo.jsonl", cluster.folder / "redo.jsonl"
+        released, redo = cluster.folder / "undo.jsonl", cluster.folder / "redo.jsonl"
+        shutil.copy(DATA / self.commit / "undo.jsonl", released)  # an undo leaves a receipt beside its file
         self.assertEqual(undo(released, "--undo", str(redo)), [1, 1, 1, 0, 2, 1, 0])
         self.assertEqual(records_of(cluster, "node-1"), before)
         self.assertEqual(undo(released, "--no-undo"), [0, 0, 0, 3, 0, 0, 0])

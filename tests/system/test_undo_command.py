@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import subprocess
+import unittest.mock
 
 from nodes import PROGRAMS, RELEASED_DATA, eventually
 from test_restore_safety import EXACT, RestoreTest
@@ -67,12 +68,32 @@ class Inverse(UndoCommandTest):
         self.undo(file=result["undo"]["path"])
         self.assertEqual(self.records(), restored)
 
-    def test_a_repeat_previews_that_it_brings_back_a_key_that_a_client_deleted_again(self) -> None:
-        """The manual names this case: such a key looks as the restore left it."""
+    def test_a_finished_undo_does_not_bring_back_a_key_that_a_client_deleted_again(self) -> None:
+        """Such a key looks as the restore left it."""
         self.roll_back()
-        self.undo()
+        self.file = self.file.rename(self.nodes.folder / "undo.jsonl")
+        self.undo("--dry-run")
+        self.undo("--no-undo")
         self.client.delete("extra")
-        self.assertIn("missing: 1, to be restored: extra", self.try_undo("--dry-run").stderr)
+        copy = self.nodes.folder / "elsewhere/copy.gz"
+        copy.parent.mkdir()
+        copy.write_bytes(gzip.compress(self.file.read_bytes()))
+        self.refuses(self.try_undo(file=copy), "has finished before.*--again; nothing was written")
+        with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.nodes.folder / "another user")):
+            self.refuses(self.try_undo(), "has finished before")
+        self.assertEqual([one["code"] for one in self.undo("--dry-run")["warnings"]], ["already_undone"])
+        self.assertIsNone(self.client.get("extra"))
+        self.assertEqual(self.undo("--again")["restored"], 1)
+
+    def test_an_interrupted_undo_resumes(self) -> None:
+        self.start()
+        self.back_up()
+        self.client.put_many({f"k{number}": "new" for number in range(3000)})
+        before, self.file = self.contents(), self.restore(*EXACT)["undo"]["path"]
+        limited = ["bash", "-c", 'trap "" XFSZ; ulimit -f 200; exec "$@"', "bash"]
+        done = subprocess.run([*limited, *self.nodes.command("undo", self.file, "--yes")], capture_output=True, check=False)
+        self.assertEqual((done.returncode, self.contents() == before), (3, False))
+        self.assertEqual((self.undo()["kept"], self.contents() == before), (0, True))
 
     def test_a_user_of_one_prefix_undoes_a_restore_that_only_added_keys(self):
         self.start(secure=True)

@@ -67,6 +67,7 @@ class LiveRestore {
   /// What was written, in one line.
   std::string describe_result() const;
   Json undo_json() const { return undo_.to_json(); }
+  const std::string& undo_id() const { return undo_.id(); }
 
  private:
   using State = ComparedKey::State;

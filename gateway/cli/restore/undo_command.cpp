@@ -9,6 +9,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/restore/undo_reader.hpp"
+#include "gateway/cli/restore/undo_receipts.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/try.hpp"
@@ -23,7 +24,8 @@ constexpr std::size_t kMostKeptKeysInJson = 1000;
 
 class Undo final : EarlierState {
  public:
-  Undo(const RestoreJob& job, std::string path) : job_(job), path_(std::move(path)) {}
+  Undo(const RestoreJob& job, std::string path, bool may_repeat)
+      : job_(job), path_(std::move(path)), may_repeat_(may_repeat) {}
 
   Result<int> run() {
     auto done = open_file();
@@ -32,10 +34,19 @@ class Undo final : EarlierState {
     if (!done) return Error{done.error().code, done.error().message + "; nothing was written"};
     const bool has_work = restore_.forecast().changes_keys;
     print_preview();
+    const bool is_repeat = receipts_.is_finished(id_);
+    if (is_repeat && has_work && !may_repeat_) {
+      const std::string refusal =
+          "this undo has finished before, so these are later changes of clients. To take them back too, add "
+          "--again";
+      if (!job_.settings.is_dry_run) return Error{Errc::bad_request, refusal + "; nothing was written"};
+      restore_.check().add("already_undone", refusal);
+    }
     if (auto prepared = restore_.prepare_undo(has_work); !prepared) return prepared.error();
     restore_.check().run_for_undo(restore_.forecast());
     if (job_.settings.is_dry_run || !has_work) {
       if (auto listed = list_changed_keys(); !listed) return listed.error();
+      if (!job_.settings.is_dry_run && !is_repeat) add_receipt();
       return print_result();
     }
     if (auto confirmed = restore_.confirm(*target_); !confirmed) return confirmed.error();
@@ -44,6 +55,7 @@ class Undo final : EarlierState {
                    written.error().message + ". Run the command again to undo the remaining keys" +
                        (job_.settings.undo_path.empty() ? "" : ", with a new name for --undo")};
     }
+    add_receipt();
     return print_result();
   }
 
@@ -69,12 +81,23 @@ class Undo final : EarlierState {
     const auto reader = UndoReader::open(file_.get());
     if (reader) {
       origin_ = (*reader)->origin();
+      if (const auto first = (*reader)->take({}); !first) return first.error();
+      id_ = (*reader)->id();
       return {};
     }
     if (reader.error().code != Errc::wrong_version) return reader.error();
     return Error{Errc::bad_request,
                  reader.error().message + ". Check the cluster, and bring them back with `" +
                      cluster_command("import " + quoted_for_shell(path_), job_.options) + '`'};
+  }
+
+  void add_receipt() {
+    if (id_.empty()) return;
+    if (const auto added = receipts_.add(id_, restore_.undo_id()); !added) {
+      restore_.check().add("no_receipt",
+                           "cannot record that this undo has finished: " + added.error().message +
+                               ". Delete its file, so that nobody repeats it");
+    }
   }
 
   Result<void> check_cluster() {
@@ -135,6 +158,9 @@ class Undo final : EarlierState {
 
   const RestoreJob& job_;
   std::string path_;
+  bool may_repeat_;
+  UndoReceipts receipts_{path_};
+  std::string id_;  // empty if the file has no entries
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_{nullptr, std::fclose};
   UndoOrigin origin_;
   TopologyPtr target_;
@@ -153,25 +179,30 @@ class UndoCommand final : public Command {
                 "deadlines, and deletes the keys that it has added. Keys that were changed since then are "
                 "kept and listed.\n\nThe command checks the whole file, refuses another cluster, shows a "
                 "preview and asks for confirmation. It saves an undo file of its own. After an interruption, "
-                "run it again.\n\n--timeout limits how long a shard may be unavailable (default: 60s).",
+                "run it again. Once it has finished, it refuses to change any key again.\n\n--timeout limits "
+                "how long a shard may be unavailable (default: 60s).",
             .examples = "distrikv undo undo.jsonl --dry-run\ndistrikv undo undo.jsonl\n",
             .exit_codes =
                 "0 success, 1 a changed key was kept, 2 usage error, access denied, unusable file, another "
-                "cluster or not confirmed, 3 cluster unavailable"};
+                "cluster, finished before or not confirmed, 3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
     usage.argument("FILE", path_, "The undo file that the restore has printed").not_empty();
+    usage.flag("--again", may_repeat_,
+               "Repeat a finished undo. Keys that clients have deleted since may return");
     settings_.declare_writing(usage);
   }
 
   Result<int> run(const GlobalOptions& options) override {
     settings_.overwrites = true;
-    return run_restore_job(settings_, options, [&](const RestoreJob& job) { return Undo(job, path_).run(); });
+    return run_restore_job(settings_, options,
+                           [&](const RestoreJob& job) { return Undo(job, path_, may_repeat_).run(); });
   }
 
  private:
   std::string path_;
+  bool may_repeat_ = false;
   RestoreSettings settings_;
 };
 

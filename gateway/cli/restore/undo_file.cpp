@@ -34,12 +34,10 @@ Path folder_in_variable(const char* name) {
 }
 
 Result<Path> default_undo_path() {
-  Path state = folder_in_variable("XDG_STATE_HOME");
-  if (state.empty()) state = folder_in_variable("HOME") / ".local/state";
-  if (state.is_relative()) return Error{Errc::bad_request, "neither XDG_STATE_HOME nor HOME is set"};
+  DKV_TRY(const auto folder, default_undo_folder());
   std::string time = backup::utc_text(unix_time_ms());
   std::erase(time, ':');  // scp and some file systems do not take it
-  return state / "distrikv" / ("undo-" + time + '-' + std::to_string(::getpid()) + ".jsonl");
+  return folder / ("undo-" + time + '-' + std::to_string(::getpid()) + ".jsonl");
 }
 
 Result<Path> given_undo_path(const std::string& text) {
@@ -61,14 +59,6 @@ Result<void> probe_undo_path(const Path& path, std::uint64_t needed_bytes) {
                                          format_size(free_bytes));
 }
 
-/// Each new folder is synced, so that a power loss cannot take the file away with it.
-Result<void> create_undo_folders(const Path& folder) {
-  if (is_present(folder)) return {};
-  auto created = create_undo_folders(folder_of(folder));
-  if (created) created = create_private_folder(folder);
-  return is_present(folder) ? Result<void>() : created;  // another restore may have been faster
-}
-
 Result<void> with_undo_advice(const Result<void>& written) {
   if (written) return {};
   return Error{Errc::io_error, "cannot write the undo file: " + written.error().message +
@@ -76,6 +66,20 @@ Result<void> with_undo_advice(const Result<void>& written) {
 }
 
 }  // namespace
+
+Result<Path> default_undo_folder() {
+  Path state = folder_in_variable("XDG_STATE_HOME");
+  if (state.empty()) state = folder_in_variable("HOME") / ".local/state";
+  if (state.is_relative()) return Error{Errc::bad_request, "neither XDG_STATE_HOME nor HOME is set"};
+  return state / "distrikv";
+}
+
+Result<void> create_undo_folders(const Path& folder) {
+  if (is_present(folder)) return {};
+  auto created = create_undo_folders(folder_of(folder));
+  if (created) created = create_private_folder(folder);
+  return is_present(folder) ? Result<void>() : created;  // another restore may have been faster
+}
 
 void UndoFile::expect(const Operation& write, OperationResult found) {
   expected_bytes_ += std::uint64_t{found.omitted_bytes} * 4 / 3;  // as base64
@@ -101,9 +105,10 @@ std::string UndoFile::describe() const {
 
 Result<void> UndoFile::add(const Operation& write, OperationResult found) {
   if (!is_prepared()) return {};
-  ++entries_;
   if (found.version == Position{}) ++added_keys_;
-  append_undo_entry(buffer_, undo_entry_of(write, std::move(found)));
+  const UndoEntry entry = undo_entry_of(write, std::move(found));
+  if (++entries_ == 1) id_ = undo_file_id(entry);
+  append_undo_entry(buffer_, entry);
   return buffer_.size() < kUndoBufferBytes ? Result<void>() : with_undo_advice(write_buffer());
 }
 
@@ -151,8 +156,7 @@ void UndoFile::print_instructions() {
   if (!is_prepared() || std::exchange(has_printed_instructions_, true)) return;
   print_escaped("To undo this:\n  " + command("undo") +
                     "\nTo bring back only the deleted and overwritten records:\n  " + command("import") +
-                    "\nThat does not delete the added keys. It overwrites later changes, and restarts the "
-                    "saved TTLs.",
+                    "\nThat does not delete the added keys, and it overwrites later changes.",
                 stderr);
 }
 

@@ -16,6 +16,11 @@
 
 namespace dkv::cli {
 
+/// $XDG_STATE_HOME/distrikv, which may not exist yet. Errors: bad_request.
+Result<std::filesystem::path> default_undo_folder();
+/// Each new folder is synced, so that a power loss cannot take a file away with it. Errors: bad_request.
+Result<void> create_undo_folders(const std::filesystem::path& folder);
+
 class UndoFile {
  public:
   explicit UndoFile(const RestoreJob& job) : job_(job) {}
@@ -40,6 +45,8 @@ class UndoFile {
 
   /// The path, the counts and the commands. Null if no file was written.
   Json to_json() const;
+  /// Its undo_file_id(). Empty without entries.
+  const std::string& id() const { return id_; }
 
  private:
   Result<void> create();
@@ -50,6 +57,7 @@ class UndoFile {
   std::filesystem::path path_;
   std::unique_ptr<File> file_;
   std::string buffer_;
+  std::string id_;
   std::uint64_t expected_bytes_ = 0;
   UndoOrigin origin_;  // counts the synced entries
   std::uint64_t entries_ = 0;

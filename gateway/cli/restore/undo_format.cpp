@@ -115,6 +115,8 @@ void append_undo_entry(std::string& out, const UndoEntry& entry) {
   out.append(R"(,"check":")").append(padded_digits(undo_check_of(entry))).append("\"}}\n");
 }
 
+std::string undo_file_id(const UndoEntry& first) { return padded_digits(undo_check_of(first)); }
+
 bool is_undo_header(std::string_view line) {
   constexpr std::size_t kLongestHeader = 100;
   return line.size() < kLongestHeader && nlohmann::json::parse(line, nullptr, /*allow_exceptions=*/false) ==

@@ -6,7 +6,7 @@
 //            | {"kvs":[],"undo":{"key",note}}                     the restore adds this key
 //     note   = "time_ms", "wrote"?, "wrote_ttl_ms"?, "check"
 //
-// The empty "kvs" makes `import` skip a line, also in 0.5.0, whose files have no origin and no notes.
+// The empty "kvs" makes `import` skip a line. The files of 0.5.0 have no origin and no notes.
 // A check covers the decoded fields, so a change of line ends, spaces or escapes does no harm.
 #pragma once
 
@@ -37,6 +37,9 @@ std::uint64_t digest_of_write(std::string_view value, std::string_view content_t
 /// The first two lines. Their size does not depend on `origin.entries`.
 std::string undo_file_start(const UndoOrigin& origin);
 void append_undo_entry(std::string& out, const UndoEntry& entry);
+
+/// Tells a file from all others, however it is spelled, and even while it grows.
+std::string undo_file_id(const UndoEntry& first);
 
 bool is_undo_header(std::string_view line);
 /// Errors: bad_request, with what is wrong with the line; wrong_version if it is a record of 0.5.0.

@@ -43,7 +43,9 @@ Result<void> UndoReader::read_origin() {
   if (!*has_line) return Error{Errc::bad_request, "the undo file is truncated after its first line"};
   auto origin = parse_undo_origin(line_);
   if (!origin && origin.error().code == Errc::wrong_version)
-    return Error{Errc::wrong_version, "this undo file is from 0.5.0, which saved only the replaced records"};
+    return Error{
+        Errc::wrong_version,
+        "this undo file is from 0.5.0, which saved only the replaced records, without their deadlines"};
   if (!origin) return damaged_line(origin.error().message);
   origin_ = std::move(*origin);
   return {};
@@ -83,7 +85,7 @@ Result<void> UndoReader::read_entry() {
     auto entry = parse_undo_entry(line_);
     if (entry) {
       next_ = std::move(*entry);
-      ++entries_;
+      if (++entries_ == 1) id_ = undo_file_id(*next_);
       return {};
     }
     read = damaged_line(entry.error().message);

@@ -24,6 +24,8 @@ class UndoReader final : public BatchSource {
   explicit UndoReader(std::FILE* file) : text_(file) {}
 
   const UndoOrigin& origin() const { return origin_; }
+  /// Its undo_file_id(). Empty until take() has read an entry.
+  const std::string& id() const { return id_; }
   /// Never waits.
   Result<BatchPtr> take(std::chrono::milliseconds wait) override;
   bool is_finished() const override { return is_at_end_ && !next_; }
@@ -41,6 +43,7 @@ class UndoReader final : public BatchSource {
   std::uint64_t line_number_ = 0;
   bool is_line_cut_ = false;  // the file ends within it
   UndoOrigin origin_;
+  std::string id_;
   std::uint64_t entries_ = 0;
   std::optional<UndoEntry> next_;
   bool is_at_end_ = false;
