@@ -312,10 +312,17 @@ class Restore(RebuildTest):
 
         client.put(MARKER, marker)
         half = str(target.folder / "half")
-        self.assertIn("will lack keys", target.cli("backup", half).stderr)
+        done = target.cli("backup", half)
+        self.assertEqual((done.returncode, "will lack keys" in done.stderr), (1, True))
         self.assertIn("during an incomplete restore", target.cli("restore", half, "--everything", "--dry-run").stderr)
         self.succeeds(target.cli("restore", folder, "--everything", "--yes"))
         self.assertIsNone(client.get(MARKER))
+
+        self.succeeds(target.cli("del-all", "--everything"))
+        for options in [], ["--everything", "--yes"]:
+            self.assertRegex(self.refused(target, 2, half, *options), "--allow-partial; nothing was written")
+        self.assertEqual(client.count(), 0)
+        self.assertEqual(self.restored(target, half, "--allow-partial")["restored"], 1500)
 
     def test_an_unfinished_restore_is_named_and_continues_only_with_its_own_point(self) -> None:
         source, target = self.cluster(ONE_NODE, ["a"]), self.cluster(ONE_NODE, ["a"])

@@ -48,6 +48,12 @@ class RestoreTest(SystemTest):
     def contents(self) -> dict[bytes, bytes]:
         return {item.key: item.value for item in self.client.scan()}
 
+    def move_clock(self, offset: str) -> None:
+        """For the commands that start from now on."""
+        self.enterContext(unittest.mock.patch.dict(os.environ, AN_HOUR_LATER, FAKETIME=offset))
+        if subprocess.run(["true"], capture_output=True, check=False).stderr:
+            self.skipTest("libfaketime is missing")
+
     def ttl_ms(self, key: str) -> int:
         return int(json.loads(self.succeeds(self.nodes.cli("get", key, "--json"))).get("ttl_ms", 0))
 
@@ -64,7 +70,7 @@ class UndoFile(RestoreTest):
         self.make_mistake(secure=True)
         self.client.put(b"\xff", b"\0\xfe")
         self.client.put("typed", "{}", content_type="a/b", ttl=3600)
-        before, options = self.contents(), (*EXACT, "--at", f"@{time.time():.3f}")
+        before, options = self.contents(), (*EXACT, "--at", f"@{time.time():.3f}", "--allow-gap")
         preview = self.restore(*options, "--dry-run")
         self.assertIn("may delete or overwrite", preview["warnings"]["past_backup_end"])
         self.assertEqual((preview["undo"], self.state.exists(), self.contents()), (None, False, before))
@@ -131,7 +137,7 @@ class UndoFile(RestoreTest):
         before = self.make_mistake(b"v" * 700_000)
         file = str(self.nodes.folder / "undo")
         limited = ("bash", "-c", 'trap "" XFSZ; ulimit -f 1000; exec "$@"', "bash")
-        done = self.attempt(*EXACT, "--at", "now", "--undo", file, launcher=limited)
+        done = self.attempt(*EXACT, "--at", "now", "--allow-gap", "--undo", file, launcher=limited)
         self.assertRegex(done.stderr, "cannot write the undo file.*--point 1 instead of --at")
         self.assertEqual((done.returncode, sorted(self.contents())), (3, [b"changed", b"same"]))
         self.succeeds(self.nodes.cli("import", file))
@@ -197,9 +203,7 @@ class Warnings(RestoreTest):
         def summary(*options: str) -> str:
             return self.nodes.cli("history", "--from", self.backup, "--prefix", "order/", "--summary", *options).stderr
 
-        self.enterContext(unittest.mock.patch.dict(os.environ, AN_HOUR_LATER))
-        if subprocess.run(["true"], capture_output=True, check=False).stderr:
-            self.skipTest("libfaketime is missing")
+        self.move_clock("+1h")
         for choice in [], ["--point", "2"], ["--point", "1"], ["--at", early]:
             self.assertRegex(warnings(*EXACT, *choice)["past_backup_end"], "ago.*may delete or overwrite")
             self.assertNotIn("past_backup_end", warnings("--everything", *choice))
@@ -238,8 +242,8 @@ class LiveState(RestoreTest):
         eventually(lambda: self.client.get("token") is None, "the token expires")
         eventually(lambda: self.restore(*EXACT, "--dry-run")["expired"] == 2, "this machine's clock agrees")
         self.assertRegex(self.restore(*EXACT, "--dry-run")["warnings"]["expired_left_out"], "--resume-ttls.*token")
-        for restored, options in (1, []), (0, ["--original-expiry"]):
-            result = self.restore(*EXACT, *options)
+        for restored in 1, 0:
+            result = self.restore(*EXACT)
             self.assertEqual((result["restored"], result["expired"], "expired_left_out" in result["warnings"]), (restored, 2, True))
         self.assertEqual(self.contents(), {b"long": b"old", b"renewed": b"new"})
         self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
@@ -259,6 +263,21 @@ class LiveState(RestoreTest):
         eventually(lambda: self.restore(*EXACT, "--dry-run")["expired"] == 1, "the deadline passes")
         self.assertEqual((self.restore("--everything")["deleted"], self.contents()), (0, {b"token": b"permanent"}))
         self.assertEqual((self.restore(*EXACT)["deleted"], self.contents()), (1, {}))
+
+    def test_a_stored_ttl_may_look_like_a_timestamp(self) -> None:
+        def years_left() -> int:
+            return round(self.ttl_ms("k") / (365 * 86_400_000))
+
+        self.start()
+        self.succeeds(self.nodes.cli("set", "k", "old", "--ttl", "36500d"))
+        self.back_up()
+        self.client.delete("k")
+        self.move_clock("+30y")
+        redo = self.nodes.cli("undo", self.restore("--everything")["undo"]["path"], "--yes", "--json")
+        self.succeeds(self.nodes.cli("undo", json.loads(self.succeeds(redo))["undo"]["path"], "--yes"))
+        self.assertEqual(years_left(), 70)
+        self.client.delete("k")
+        self.assertEqual((self.restore()["restored"], years_left()), (1, 70))
 
     def terraform(self, method: str, target: str, lock: str = "") -> int:
         """Sends the description of a lock, or else a state."""
@@ -359,6 +378,44 @@ class Refusals(RestoreTest):
         for option in "--from", "--data", "--at", "--point":
             source = [] if option == "--from" else ["--from", self.backup]
             self.assertEqual(self.nodes.cli("restore-lost", "--yes", *source, option, "").returncode, 2, option)
+
+    def test_a_misspelt_prefix_or_source_is_no_success(self) -> None:
+        self.start()
+        self.client.put("shop/1", "tea")
+        self.back_up()
+        self.client.put("later/1", "rice")
+        for mode in [], ["--deleted"], ["--exact"]:
+            self.assertEqual(self.attempt("--prefix", "shpo/", *mode).returncode, 1, mode)
+        for words in ["--prefix", "shop/"], ["--prefix", "later/"], ["--prefix", "shop/", "--after", "shop/2"]:
+            self.succeeds(self.attempt(*words))
+        for option in "--from", "--data":
+            self.assertEqual(self.nodes.cli("restore-lost", "--yes", option, self.backup + "s").returncode, 2, option)
+
+    def test_no_record_is_replaced_for_a_time_that_the_backup_does_not_reach(self) -> None:
+        def refuses(mode: str, age: str) -> None:
+            done = self.attempt("--everything", mode, "--at", age)
+            self.assertEqual((done.returncode, self.contents()), (2, before), done.stderr)
+            self.assertRegex(done.stderr, "--allow-gap, or use --point 1 .*nothing was written")
+
+        self.start()
+        self.client.put_many({"changed": "old", "deleted": "old"})
+        self.back_up()
+        self.client.put_many({"changed": "new", "extra": "new"})
+        self.client.delete("deleted")
+        before = self.contents()
+        self.move_clock("+30s")
+        refuses("--exact", "1s ago")
+        self.move_clock("+1h")
+        for mode in "--exact", "--overwrite":
+            refuses(mode, "10m ago")
+        self.assertIn("this command is refused", self.restore(*EXACT, "--at", "10m ago", "--dry-run")["stderr"])
+        self.back_up()
+        refuses("--exact", "10m ago")
+
+        self.assertEqual(self.restore("--everything", "--at", "10m ago")["restored"], 1)
+        for choice in ["--at", "10m ago", "--allow-gap"], ["--point", "1"]:
+            self.client.put("extra", "new")
+            self.assertEqual((self.restore(*EXACT, *choice)["deleted"], self.contents()), (1, {b"changed": b"old", b"deleted": b"old"}))
 
     def test_users_that_were_revoked_after_the_point_stay_out(self) -> None:
         self.start(secure=True)

@@ -362,8 +362,8 @@ class Rollback(UndoTest):
         self.back_up()
         self.client.delete("k")
         self.client.put(".distrikv-restore", "")
-        self.back_up()
-        self.fails(self.restore("--prefix", "k", "--yes"), 0, "Add --at")
+        self.fails(self.nodes.cli("backup", str(self.folder)), 1, "may lack keys")
+        self.fails(self.restore("--prefix", "k", "--yes"), 1, "Add --at")
         self.fails(self.restore("--prefix", "k", "--yes", "--exact"), 2, "incomplete restore")
 
     def test_only_a_rollback_needs_every_shard(self):

@@ -42,20 +42,21 @@ Result<std::uint64_t> parse_retention(const std::string& text) {
 class BackupCommand final : public Command {
  public:
   Help help() const override {
-    return {.name = kBackupGroup.name,
-            .summary = kBackupGroup.summary,
-            .details =
-                "Adds a restore point to DIR: one consistent moment of the whole cluster, with TTLs, content "
-                "types and users. Later runs copy only what has changed. It retries through failovers, and "
-                "fails after --timeout without progress (default: 60s). With --follow it never gives "
-                "up, and SIGINT or SIGTERM stops it after a last point.",
-            .examples =
-                "distrikv backup /backups/shop\n"
-                "distrikv backup /backups/shop --follow --keep 7d\n"
-                "distrikv backup list /backups/shop\n",
-            .exit_codes =
-                "0 a restore point was added, 2 usage error, wrong folder or access denied, 3 cluster "
-                "unavailable, disk error or interrupted"};
+    return {
+        .name = kBackupGroup.name,
+        .summary = kBackupGroup.summary,
+        .details =
+            "Adds a restore point to DIR: one consistent moment of the whole cluster, with TTLs, content "
+            "types and users. Later runs copy only what has changed. It retries through failovers, and "
+            "fails after --timeout without progress (default: 60s). With --follow it never gives "
+            "up, and SIGINT or SIGTERM stops it after a last point.",
+        .examples =
+            "distrikv backup /backups/shop\n"
+            "distrikv backup /backups/shop --follow --keep 7d\n"
+            "distrikv backup list /backups/shop\n",
+        .exit_codes =
+            "0 a restore point was added, 1 it lacks keys because a restore into the cluster is incomplete, "
+            "2 usage error, wrong folder or access denied, 3 cluster unavailable, disk error or interrupted"};
   }
 
   void declare(Usage& usage) override {
@@ -94,7 +95,9 @@ class BackupCommand final : public Command {
                   static_cast<unsigned long long>(totals_.points),
                   backup::utc_text(totals_.last_point.time_ms).c_str());
     }
-    return kOk;
+    if (!totals_.is_partial) return kOk;
+    warn("this point may lack keys. Finish the restore into this cluster, and back up again");
+    return kProblems;
   }
 
  private:

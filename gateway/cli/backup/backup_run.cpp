@@ -71,8 +71,9 @@ BackupRun::BackupRun(const BackupSettings& settings, const ClientOptions& client
 Result<void> BackupRun::run() {
   if (auto opened = writer_.open(); !opened) return opened;
   if (auto connected = connect(); !connected) return connected;
-  if (link_.is_being_restored())
-    warn("a restore into this cluster is incomplete, so the backup will lack keys");
+  const bool is_being_restored = link_.is_being_restored();
+  if (is_being_restored) warn("a restore into this cluster is incomplete, so the backup will lack keys");
+  totals_.is_partial = is_being_restored && !settings_.follow;
   if (auto started = start_copier(); !started) return started;
   signals_ = std::make_unique<StopSignals>();
   meter_ = std::make_unique<ProgressMeter>("Copying", ProgressMeter::Unit::records);
@@ -312,6 +313,8 @@ Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
     totals_.last_point = writer_.newest();
     totals_.stored_bytes = writer_.stored_bytes();
     ++totals_.points;
+    // A restore may have begun during the run.
+    if (!settings_.follow && !totals_.is_partial) totals_.is_partial = link_.is_being_restored();
     on_point_(totals_);
     totals_.lost_logs.clear();
   }

@@ -38,6 +38,7 @@ struct BackupTotals {
   backup::PointInfo last_point;
   std::uint64_t points = 0;
   bool is_incremental = false;
+  bool is_partial = false;    // a restore into the cluster was incomplete. Only without `follow`
   std::uint64_t records = 0;  // of new bases
   std::uint64_t received_bytes = 0;
   std::uint64_t stored_bytes = 0;

@@ -128,7 +128,7 @@ class SalvageReport {
            commands;
   }
 
-  std::string overwrite_command() const { return restore_ + " --everything --overwrite"; }
+  std::string overwrite_command() const { return restore_ + " --allow-gap --everything --overwrite"; }
 
   std::string shard_;
   std::string restore_;

@@ -12,6 +12,7 @@
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/common/diagnosis/finding.hpp"
 #include "gateway/common/folder/saved_state.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/recovery/recover/loss_account.hpp"
 #include "gateway/recovery/recover/lost_writes.hpp"
 #include "messages/try.hpp"
@@ -250,6 +251,7 @@ class RestoreLostCommand final : public Command {
     if (const auto checked = settings_.check_source(); !checked) return checked.error();
     if (settings_.folder.empty() && data_paths_.empty())
       return Error{Errc::bad_request, "name a backup with --from, or a lost node's data folder with --data"};
+    if (const auto found = check_sources_exist(); !found) return found.error();
     settings_.restores_lost = settings_.overwrites = settings_.includes_queues = true;
     return run_restore_job(settings_, options, [&](const RestoreJob& job) -> Result<int> {
       for (const Wait wait("the primaries", job.patience);;) {
@@ -263,6 +265,17 @@ class RestoreLostCommand final : public Command {
   }
 
  private:
+  /// They are not read if the cluster has had no recovery.
+  Result<void> check_sources_exist() const {
+    for (const std::string& path : data_paths_) {
+      if (std::error_code code; !std::filesystem::exists(path, code) && !code)
+        return Error{Errc::bad_request, "--data: " + printable(path) + " does not exist"};
+    }
+    if (settings_.folder.empty()) return {};
+    const auto format = backup::check_format(settings_.folder);
+    return format ? format : source_error(settings_.folder, format.error());
+  }
+
   RestoreSettings settings_;
   std::vector<std::string> data_paths_;
 };

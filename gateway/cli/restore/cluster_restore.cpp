@@ -166,7 +166,7 @@ class ClusterRestore {
     forecast_.is_incomplete = stream.has_met_marker();
     note_later_keys(job_.settings, point_->info());
     check_.run(*point_, forecast_);
-    return {};
+    return is_resumed_ ? Result<void>() : check_.check_point_suits(point_->info(), forecast_);
   }
 
   Result<void> check_empty() {

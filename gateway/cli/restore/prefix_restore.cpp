@@ -34,6 +34,7 @@ class PrefixRestore final : EarlierState {
     auto done = restore_.prepare_undo(has_work);
     if (done) check_.run(*point_, forecast_);
     if (done && window_) window_->add_warnings(check_);
+    if (done) done = check_.check_point_suits(point_->info(), forecast_);
     if (done && writes) done = restore_.confirm(*target_);
     if (done) done = turn_on_compression(job_);
     if (!done) return done.error();
@@ -186,7 +187,14 @@ class PrefixRestore final : EarlierState {
     print_answer(job_.options.json, result,
                  restore_.describe_result() +
                      describe_expired(settings_.keeps_deadlines ? forecast_.expired.count : 0));
-    return settings_.is_exact && tally_.kept.count != 0 ? kProblems : kOk;
+    return (settings_.is_exact && tally_.kept.count != 0) || is_prefix_unknown() ? kProblems : kOk;
+  }
+
+  /// Neither the point nor the cluster has such a key, so it may be misspelt. A narrowed range is often
+  /// empty.
+  bool is_prefix_unknown() const {
+    return !prefix_.empty() && !settings_.is_narrowed() && !settings_.is_dry_run && forecast_.keys == 0 &&
+           tally_.extra && tally_.extra->count + tally_.extra_leased.count + forecast_.queues.count == 0;
   }
 
   RestoreSettings settings_;

@@ -1,5 +1,6 @@
 #include "gateway/cli/restore/restore_check.hpp"
 
+#include <fmt/core.h>
 #include <vector>
 
 #include "gateway/cli/cluster/usable_space.hpp"
@@ -7,6 +8,7 @@
 #include "gateway/cli/restore/setting_differences.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 
 namespace dkv::cli {
 
@@ -50,6 +52,36 @@ void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& 
   check_users(*point.point().topology, forecast.is_source);
   check_quotas(*point.point().topology, forecast.is_source);
   check_cluster(forecast, point.point().topology.get());
+}
+
+Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const RestoreForecast& forecast) const {
+  std::string refusal;
+  // With --deleted, the later points may have the other keys.
+  if (forecast.is_incomplete && settings_.covers_all_keys() && !settings_.restores_deleted &&
+      !settings_.allows_partial) {
+    refusal =
+        fmt::format("{}. Choose another point or backup, or add --allow-partial", kPointOfIncompleteRestore);
+  } else if (!settings_.allows_gap && loses_writes_before_time(point, forecast)) {
+    refusal = fmt::format(
+        "the last point before the requested time is {} earlier, so the writes in between would be lost. To "
+        "go back to {} anyway, add --allow-gap, or use --point {} instead of --at",
+        span_in_words(settings_.at->unix_ms - point.time_ms), backup::utc_text(point.time_ms), point.number);
+  }
+  if (refusal.empty()) return {};
+  if (!settings_.is_dry_run) return Error{Errc::bad_request, refusal + "; nothing was written"};
+  print_escaped("Without --dry-run, this command is refused: " + refusal, stderr);
+  return {};
+}
+
+bool RestoreCheck::loses_writes_before_time(backup::PointInfo point, const RestoreForecast& forecast) const {
+  if (forecast.replaced == 0 || !settings_.at || settings_.at->unix_ms <= point.time_ms) return false;
+  const std::uint64_t distance_ms = settings_.at->unix_ms - point.time_ms;
+  const bool is_past_end = point == newest_point_or(settings_.folder, point);
+  // Another cluster has no writes from between two points, but may have taken over since the backup's end.
+  if (!forecast.is_source) return is_past_end && distance_ms > kLongestPointDistanceMs;
+  // An idle cluster's points are far apart. But a running backup would have a point after these changes.
+  return distance_ms >
+         (is_past_end ? static_cast<std::uint64_t>(backup::kClockToleranceMs) : kLongestPointDistanceMs);
 }
 
 void RestoreCheck::run_for_undo(const RestoreForecast& forecast) {

@@ -1,5 +1,5 @@
-// The check before a restore or an undo. It warns of what the user probably does not intend, and never
-// changes what the restore does.
+// The check before a restore or an undo. It warns of what the user probably does not intend, and refuses a
+// point that is not what was asked for.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +34,8 @@ class RestoreCheck {
 
   /// Prints the warnings that apply.
   void run(const backup::StoredPoint& point, const RestoreForecast& forecast);
+  /// Errors: bad_request if the point lacks keys that the command needs. A dry run only prints that.
+  Result<void> check_point_suits(backup::PointInfo point, const RestoreForecast& forecast) const;
   void run_for_undo(const RestoreForecast& forecast);
   /// Prints a further warning. Scripts rely on `code`, which json-output.md lists.
   void add(const char* code, const std::string& message);
@@ -43,6 +45,8 @@ class RestoreCheck {
  private:
   void check_for_mistake(backup::PointInfo point, const RestoreForecast& forecast);
   void check_time(backup::PointInfo point, const RestoreForecast& forecast);
+  /// Whether the restore would replace records that may have been written between the point and --at.
+  bool loses_writes_before_time(backup::PointInfo point, const RestoreForecast& forecast) const;
   void check_keys(const RestoreForecast& forecast);
   void check_queues(backup::PointInfo point, const QueueKeys& queues);
   void check_users(const Topology& saved, bool is_source);

@@ -35,8 +35,9 @@ class RestoreCommand final : public Command {
             "distrikv restore /backups/kv --point 812 --prefix users/ --deleted\n"
             "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact\n",
         .exit_codes =
-            "0 success, 1 no such restore point, damaged backup, or --exact has kept a changed key, 2 usage "
-            "error, access denied, cluster not empty or not confirmed, 3 cluster unavailable"};
+            "0 success, 1 no such restore point or prefix, damaged backup, --exact has kept a changed key, "
+            "or a revoked admin token is still valid, 2 usage error, access denied, cluster not empty, "
+            "unsuitable point or not confirmed, 3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
@@ -63,13 +64,13 @@ class RestoreCommand final : public Command {
                "Like --overwrite, but also delete the keys that the backup lacks");
     usage.flag("--with-queues", settings_.includes_queues,
                "With --prefix, also restore job queues. Jobs that were finished since the point run again");
-    Option::exclusive(
-        {usage.flag(
-             "--original-expiry", [] {},
-             "Keep each key's deadline, and skip keys that are past it (the default)"),
-         usage.flag(
-             "--resume-ttls", [this] { settings_.keeps_deadlines = false; },
-             "Give each key the TTL that it had left at the point. Expired keys become valid again")});
+    usage.flag(
+        "--resume-ttls", [this] { settings_.keeps_deadlines = false; },
+        "Give each key the TTL that it had left at the point. Expired keys become valid again");
+    usage.flag("--allow-gap", settings_.allows_gap,
+               "Replace records even if the backup has no point near the time of --at");
+    usage.flag("--allow-partial", settings_.allows_partial,
+               "Restore all keys even from a point that was taken during another restore");
     Option::exclusive({usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users"),
                        usage.flag("--with-revoked-users", settings_.includes_revoked_users,
                                   "Also add users whose tokens or rights were revoked after the point")});

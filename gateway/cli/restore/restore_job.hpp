@@ -36,6 +36,8 @@ struct RestoreSettings : PointChoice {
   bool restores_deleted = false;
   bool restores_lost = false;
   std::optional<RestoreTime> until;  // with `restores_deleted`
+  bool allows_gap = false;
+  bool allows_partial = false;
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
