@@ -6,6 +6,7 @@
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
 #include "messages/list_text.hpp"
+#include "topology/access/first_token.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"
 
@@ -61,6 +62,8 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
   if (rpc::concerns_users(message.control.action) && !first_admin_)
     return out.send(from, ControlReport{message.token, Errc::bad_request,
                                         "this node is open and has no users: start it with --credentials"});
+  if (message.control == first_token_query())
+    return out.send(from, ControlReport{message.token, Errc::ok, to_hex(first_admin_->token_hash)});
   Command command{from, message.token, std::move(message.control), now};
   begin_survey(command, now);
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;

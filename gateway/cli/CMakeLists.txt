@@ -30,7 +30,7 @@ dkv_program(distrikv
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
     restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/undo_receipts.cpp
-    restore/new_epochs.cpp restore/cluster_restore.cpp restore/last_values.cpp restore/setting_differences.cpp
+    restore/new_epochs.cpp restore/cluster_restore.cpp restore/last_values.cpp restore/setting_differences.cpp restore/first_admin.cpp
     restore/prefix_restore.cpp restore/record_writer.cpp restore/restore_command.cpp
     restore/restore_job.cpp restore/restore_time.cpp restore/rollback_plan.cpp
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp

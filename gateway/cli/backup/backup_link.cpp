@@ -9,6 +9,8 @@
 #include "gateway/cli/global_options.hpp"
 #include "gateway/recovery/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
+#include "messages/try.hpp"
+#include "topology/access/first_token.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -97,6 +99,12 @@ Result<void> BackupLink::refresh(bool must_confirm) {
 }
 
 bool BackupLink::is_being_restored() { return client_.get(kRestoreMarkerKey).has_value(); }
+
+Result<std::string> BackupLink::read_first_token() {
+  const NodeInfo* node = topology_->find_node(topology_->shards.front().primary);
+  DKV_TRY(const auto text, client_.control(node->rpc, first_token_query()));
+  return from_hex(text);
+}
 
 std::vector<Result<std::string>> BackupLink::ask_primaries(std::vector<rpc::Maintenance> calls) {
   std::vector<MaintenanceCall> addressed;

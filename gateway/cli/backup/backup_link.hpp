@@ -31,6 +31,9 @@ class BackupLink {
   /// Whether a restore into the cluster is incomplete. False if that cannot be told.
   bool is_being_restored();
 
+  /// The token hash in a primary's admin.hash. Errors: bad_request if the node does not tell it; unavailable.
+  Result<std::string> read_first_token();
+
   /// Sends each call to its shard's primary.
   std::vector<Result<std::string>> ask_primaries(std::vector<rpc::Maintenance> calls);
   /// The clocks of the shards that answer. Their writes pause briefly.

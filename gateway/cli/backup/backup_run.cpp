@@ -302,6 +302,7 @@ Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
   const bool is_redundant = totals_.points > 0 && writer_.is_unchanged(point) &&
                             Steady::now() < last_point_at_ + kIdlePointInterval;
   if (!is_redundant) {
+    record_first_token(*point.topology);
     if (const auto stored = writer_.commit(point, cut_time_ms_); !stored) return stored.error();
     last_point_at_ = Steady::now();
     warn_about_clock();
@@ -327,6 +328,14 @@ Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
   if (const auto pruned = writer_.prune(settings_.follow ? kFilesPrunedPerPoint : SIZE_MAX); !pruned)
     warn("cannot delete expired restore points: " + pruned.error().message);
   return Step::took_point;
+}
+
+/// Until the topology has users, that token is the valid one. After a failure, the next point asks again.
+void BackupRun::record_first_token(const Topology& topology) {
+  if (has_asked_first_token_ || topology.users.empty() || settings_.export_prefix) return;
+  const auto hash = link_.read_first_token();
+  has_asked_first_token_ = hash || hash.error().code == Errc::bad_request;
+  if (hash) writer_.add_admin_token(*hash);
 }
 
 void BackupRun::warn_about_clock() {

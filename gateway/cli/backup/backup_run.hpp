@@ -72,6 +72,7 @@ class BackupRun {
   Result<void> note_restarts(const backup::Copier::Round& round);
   void note_progress(const backup::Copier::Round& round);
   Result<Step> store(const backup::RestorePoint& point);
+  void record_first_token(const Topology& topology);
   void warn_about_clock();
   void pace(const backup::Copier::Round& round, Steady::duration took);
   Result<void> refresh_topology();
@@ -99,6 +100,7 @@ class BackupRun {
   Steady::time_point stalled_since_{};
   Steady::time_point last_setback_{};
   Steady::time_point next_warning_{};
+  bool has_asked_first_token_ = false;
   bool has_warned_ = false;
   bool is_clock_in_doubt_ = false;
 };

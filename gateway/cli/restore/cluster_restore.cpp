@@ -10,6 +10,7 @@
 #include "gateway/cli/cluster/quota_change.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/outcome_view.hpp"
+#include "gateway/cli/restore/first_admin.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_check.hpp"
@@ -19,6 +20,7 @@
 #include "gateway/common/diagnosis/cluster_view.hpp"
 #include "gateway/recovery/restore/restore_marker.hpp"
 #include "messages/try.hpp"
+#include "topology/access/credentials.hpp"
 
 namespace dkv::cli {
 
@@ -68,14 +70,14 @@ bool is_unrevoked(const User& user, const Topology& later) {
          });
 }
 
-/// That of the newest point that opens. Damage to a later point must not prevent the restore of `chosen`.
-TopologyPtr newest_topology(const std::string& folder, const backup::StoredPoint& chosen) {
+/// The newest point after `chosen` that opens, or null. Damage to a later point must not prevent the restore.
+std::unique_ptr<backup::StoredPoint> open_later_point(const std::string& folder,
+                                                      const backup::StoredPoint& chosen) {
   const auto points = backup::list_points(folder);
   for (std::size_t i = points ? points->size() : 0; i > 0 && (*points)[i - 1] != chosen.info(); --i) {
-    if (const auto later = backup::open_known_point(folder, (*points)[i - 1]))
-      return (*later)->point().topology;
+    if (auto later = backup::open_known_point(folder, (*points)[i - 1])) return std::move(*later);
   }
-  return chosen.point().topology;
+  return nullptr;
 }
 
 class ClusterRestore {
@@ -92,7 +94,7 @@ class ClusterRestore {
     if (done) done = add_quotas();
     if (done) done = add_users();
     if (done) done = remove_marker();
-    if (done) return print_result();
+    if (done) return finish();
     Error stopped = done.error();
     if (has_lost_marker_) return stopped;
     stopped.message += is_resumed_ || has_begun_
@@ -136,7 +138,7 @@ class ClusterRestore {
     if (makes_keys_volatile(*point_->point().topology, *target))
       check_.add("volatile_shards", "some keys of durable shards go to volatile shards of this cluster");
     is_source_ = is_backup_source(job_.client, *target, *point_);
-    choose_users();
+    if (auto chosen = choose_users(); !chosen) return chosen;
     if (auto verified = verify_for_restore(job_.settings, *point_); !verified) return verified;
     return check_records();
   }
@@ -190,25 +192,29 @@ class ClusterRestore {
   }
 
   /// The backup's own cluster still has its users, and one that was removed since must not come back.
-  void choose_users() {
-    const std::vector<User>& users = point_->point().topology->users;
-    if (users.empty() || job_.settings.skips_users || is_source_) return;
-    if (credentials_path(job_.options).empty()) return;
-    const TopologyPtr newest = newest_topology(job_.settings.folder, *point_);
+  Result<void> choose_users() {
+    if (job_.settings.skips_users || is_source_ || credentials_path(job_.options).empty()) return {};
+    const auto later =
+        job_.settings.includes_revoked_users ? nullptr : open_later_point(job_.settings.folder, *point_);
+    const backup::StoredPoint& newest = later ? *later : *point_;
+    DKV_TRY(first_admin_, RevokedFirstAdmin::find(job_, *newest.point().topology, newest.info().number));
+    if (first_admin_) check_.add("admin_token_revoked", first_admin_->describe());
     std::vector<std::string> revoked;
-    for (const User& user : users) {
-      if (job_.settings.includes_revoked_users || is_unrevoked(user, *newest)) {
+    for (const User& user : point_->point().topology->users) {
+      if (first_admin_ && user.name == kFirstAdminName) continue;
+      if (is_unrevoked(user, *newest.point().topology)) {
         users_.push_back(user);
       } else {
         revoked.push_back(user.name);
       }
     }
-    if (revoked.empty()) return;
+    if (revoked.empty()) return {};
     check_.add(
         "revoked_users_left_out",
         "these users are not restored, because their tokens or rights were revoked after this point: " +
             list(revoked) + ". Add them again with " + cluster_command("user add", job_.options) +
             ", or restore into an empty cluster with --with-revoked-users");
+    return {};
   }
 
   Result<void> begin() {
@@ -328,6 +334,20 @@ class ClusterRestore {
     return removed.error();
   }
 
+  /// The first admin comes last, because the restore may be using its token.
+  int finish() {
+    const auto revoked = first_admin_ ? first_admin_->revoke(job_) : Result<void>();
+    if (!revoked) {
+      check_.add("admin_token_valid",
+                 "the revoked token may still be valid: " + revoked.error().message + ". Replace it with " +
+                     cluster_command(std::string("user rotate ") + kFirstAdminName, job_.options));
+    } else if (first_admin_) {
+      print_escaped(std::string("The earlier token of user ") + kFirstAdminName + " no longer works", stderr);
+    }
+    const int code = print_result();
+    return revoked ? code : kProblems;
+  }
+
   int print_dry_run() const {
     return print_answer(job_.options.json,
                         {{"point", restore_point_json(point_->info())},
@@ -372,7 +392,8 @@ class ClusterRestore {
   RestoreForecast forecast_;
   RestoreCheck check_{job_};
   std::vector<User> users_;  // to be added
-  bool is_source_ = false;   // the backup is of this cluster
+  std::optional<RevokedFirstAdmin> first_admin_;
+  bool is_source_ = false;  // the backup is of this cluster
   bool is_resumed_ = false;
   bool has_begun_ = false;
   bool has_lost_marker_ = false;

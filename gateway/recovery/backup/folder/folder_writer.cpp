@@ -15,6 +15,7 @@
 #include "gateway/recovery/backup/folder/cleanup.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/recovery/backup/folder/point_times.hpp"
+#include "messages/try.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::backup {
@@ -96,7 +97,7 @@ Result<void> FolderWriter::lock_folder() {
   return {};
 }
 
-/// Older releases know only this lock.
+/// This lock also works across the clients of an NFS server.
 Result<void> FolderWriter::lock_file() {
   const std::filesystem::path path = folder_ / kWriterLockFile;
   file_lock_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
@@ -149,7 +150,12 @@ Result<void> FolderWriter::load_newest() {
     if (!topology && topology.error().code != Errc::corrupt) return topology.error();
     if (topology) topology_ = *topology;
   }
+  DKV_TRY(admin_tokens_, AdminTokens::read(folder_, newest().number));
   return {};
+}
+
+void FolderWriter::add_admin_token(const std::string& hash) {
+  if (admin_tokens_.add(hash)) has_new_admin_token_ = true;
 }
 
 Result<std::vector<ChainEnd>> FolderWriter::resume(
@@ -315,9 +321,12 @@ void FolderWriter::date_new_logs(PointInfo point) {
 
 Result<void> FolderWriter::store_topology(const TopologyPtr& topology, Manifest& manifest) {
   const TopologyPtr previous = std::exchange(topology_, topology);
-  if (builds_on_last_ && (topology == previous || *topology == *previous)) return {};
+  const bool has_new_token = std::exchange(has_new_admin_token_, false);
+  if (builds_on_last_ && !has_new_token && (topology == previous || *topology == *previous)) return {};
   manifest.topology = manifest.self;
   const auto file = new_file();
+  admin_tokens_.add_current(*topology);
+  if (auto added = admin_tokens_.write(*file); !added) return added;
   if (auto added = file->add(kPlainStream, encode(*topology)); !added) return added;
   return publish(*file, topology_file(manifest.topology));
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actors/runtime/descriptor.hpp"
+#include "gateway/recovery/backup/folder/admin_tokens.hpp"
 #include "gateway/recovery/backup/folder/block_file.hpp"
 #include "gateway/recovery/backup/folder/idle_compressor.hpp"
 #include "gateway/recovery/backup/folder/manifest.hpp"
@@ -43,6 +44,8 @@ class FolderWriter final : public ChainSink {
   /// Only bases that a point uses can be read.
   std::unique_ptr<BaseReader> open_last_base(ShardId shard) override;
 
+  /// The next point records that the first admin has had this token.
+  void add_admin_token(const std::string& hash);
   /// Whether it has the same contents as the newest point.
   bool is_unchanged(const RestorePoint& point) const;
   /// Makes the point durable. Its time is `now_ms`, unless that is wrong: see time_of_new_point().
@@ -61,7 +64,7 @@ class FolderWriter final : public ChainSink {
   bool has_lost_files(std::size_t max_points);
   /// Whether a subfolder that the writer needs was deleted. Then resume() makes it again.
   bool lacks_subfolders() const;
-  /// Replaces the lock file if it was deleted. Errors: in_use if an older release has used the folder since.
+  /// Replaces the lock file if it was deleted. Errors: in_use if another writer has used the folder since.
   Result<void> keep_lock();
   /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
   bool wants_new_bases(std::uint64_t now_ms) const;
@@ -102,6 +105,8 @@ class FolderWriter final : public ChainSink {
   std::vector<PointInfo> points_;  // all point files, ordered by number
   Manifest last_;                  // the newest that can be read
   TopologyPtr topology_;
+  AdminTokens admin_tokens_;
+  bool has_new_admin_token_ = false;
   bool builds_on_last_ = false;  // its files are known to be intact
   NeededFiles needed_{folder_};
   std::map<ShardId, Chain> chains_;
