@@ -116,6 +116,22 @@ class Deployments(SystemTest):
             self.assertEqual(len(cluster.http("node-1", "GET", "/v1/topology").json()["nodes"]), 1)
             cluster.stop("node-1")
 
+    def test_a_first_start_that_is_killed_at_any_step_leaves_the_folder_closed(self) -> None:
+        self.require_strace()
+        cluster = self.machines("node-1", named=False)
+        data, renames = cluster.folder / "node-1", "?rename,renameat,renameat2"
+        for step in range(1, 20):
+            shutil.rmtree(data, ignore_errors=True)
+            self.start(cluster, "node-1", ["strace", "-o", os.devnull, "-e", f"inject={renames}:signal=KILL:when={step}",
+                                           "distrikvd", "--data", "node-1"])
+            cluster.processes["node-1"].wait(PATIENCE_S)
+            self.assert_refuses_to_be_open(cluster, "node-1", "--listen", "0.0.0.0")
+            if (data / "shard-main").exists():
+                return
+            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"], DISTRIKVD_CREDENTIALS="")
+            self.assertEqual(cluster.processes["node-1"].wait(PATIENCE_S), 2)
+        self.fail("the node never got as far as its shard")
+
     def test_an_empty_store_beyond_loopback_serves_only_after_init(self) -> None:
         cluster = self.machines("node-1", named=False)
         self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--host", cluster.hosts["node-1"], "--insecure"])

@@ -147,8 +147,10 @@ class RunningNode final : public Node {
                      *aside);
     }
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
-    if (auto recorded = record_exposure(data_.path(), setup_.security.is_exposed_at(setup_.first.address)); !recorded)
+    if (auto recorded = record_exposure(data_.path(), setup_.security.is_exposed_at(setup_.first.address)); !recorded) {
+      if (is_new_folder(data_.path())) return recorded;  // or it would pass for one that has been open
       setup_.log(LogLevel::warning, "cannot record whether this node is open: " + recorded.error().message);
+    }
     if (needs_init_ && setup_.first.topology->change == 0) {
       setup_.log(LogLevel::info,
                  "the data folder is empty, so this node waits for its cluster. To form a new cluster instead, "

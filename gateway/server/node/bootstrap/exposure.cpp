@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <filesystem>
 #include <fmt/core.h>
 #include <string_view>
 #include <unistd.h>
@@ -34,9 +35,21 @@ bool resembles_credentials_variable(std::string name) {
 
 }  // namespace
 
+bool is_new_folder(const std::string& data) {
+  if (!DataFolder::is_taken(data)) return true;
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(data, code), end; !code && entry != end;
+       entry.increment(code)) {
+    const std::string name = entry->path().filename().string();
+    if (name == DataFolder::kKeeperFolder || name == DataFolder::kFoundersFile || name.starts_with("shard-"))
+      return false;
+  }
+  return !code;
+}
+
 bool is_confined_to_loopback(const DaemonOptions& options) {
-  return lacks_security_choice(options) && (!DataFolder::is_taken(options.data) ||
-                                            text_or_empty(options.data + kExposureFile) == kNeverExposed);
+  return lacks_security_choice(options) &&
+         (is_new_folder(options.data) || text_or_empty(options.data + kExposureFile) == kNeverExposed);
 }
 
 Result<void> record_exposure(const std::string& data, bool is_open) {
@@ -46,7 +59,7 @@ Result<void> record_exposure(const std::string& data, bool is_open) {
 }
 
 Result<void> check_credentials_variable(const DaemonOptions& options) {
-  if (!lacks_security_choice(options) || DataFolder::is_taken(options.data)) return {};
+  if (!lacks_security_choice(options) || !is_new_folder(options.data)) return {};
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view text = *entry;
     const std::string name(text.substr(0, text.find('=')));

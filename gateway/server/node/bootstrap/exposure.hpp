@@ -12,6 +12,10 @@
 
 namespace dkv {
 
+/// Whether no node has served from this folder. A first start that was interrupted leaves it so, even if it
+/// has written node.json.
+bool is_new_folder(const std::string& data);
+
 /// Whether the node must not listen beyond loopback.
 bool is_confined_to_loopback(const DaemonOptions& options);
 
