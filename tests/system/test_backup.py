@@ -126,6 +126,25 @@ class Backup(SystemTest):
         self.assertEqual(follower.wait(PATIENCE_S), 0)
         self.assert_holds_the_cluster(cluster)
 
+    def test_crashes_keep_the_chain_and_hide_no_rollback(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+
+        def crash(meanwhile: Callable[[], object] = lambda: None) -> None:
+            cluster.kill("a")
+            meanwhile()
+            cluster.start("a")
+            self.write(cluster, f"of process {cluster.processes['a'].pid}")
+
+        crash(lambda: shutil.copytree(cluster.data("a"), cluster.folder / "cold"))
+        self.back_up(cluster)
+        crash()
+        crash()
+        self.assertTrue(self.back_up(cluster)["incremental"])
+        self.put_back(cluster)
+        crash()
+        self.assertFalse(self.back_up(cluster)["incremental"])
+        self.assert_holds_the_cluster(cluster)
+
     def test_a_wrong_clock_is_noticed_and_costs_no_point(self) -> None:
         faked = ["env", "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]
         if subprocess.run([*faked, "true"], capture_output=True, check=False).stderr:

@@ -1,26 +1,42 @@
-// Keeps each shard's ShardHistory over a clean stop, so that backups stay incremental after restarts. A file
-// that is lost, stale or damaged only makes the next backup read the shard again.
+// Keeps each shard's ShardHistory on disk, so that backups stay incremental after restarts and crashes. A
+// file that is lost, stale or damaged only makes the next backup read the shard again.
+//
+// The replicas' own histories belong to their threads, so this class follows the topologies itself.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "actors/backup/shard_history.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 
 class HistoryFiles {
  public:
-  /// The history that is kept in this shard folder, or an empty one.
-  std::shared_ptr<ShardHistory> open(const std::string& folder);
+  /// Takes each chosen topology, in the register's order. It never waits for a disk. Any thread may call
+  /// it; the other functions belong to one thread.
+  void learn(const TopologyPtr& topology);
+  /// The history in this shard folder, and the shard's newest state.
+  std::shared_ptr<ShardHistory> open(ShardId shard, const std::string& folder);
   /// The replica has ended.
-  void forget(const std::string& folder) { all_.erase(folder); }
-  /// Requires that the actors have stopped.
-  void save_all() const;
+  void forget(ShardId shard);
+  /// Writes the histories that have changed. The next call repeats a write that fails.
+  void save();
 
  private:
-  std::map<std::string, std::shared_ptr<ShardHistory>> all_;  // by folder
+  struct Kept {
+    std::string folder;
+    ShardHistory history;
+    std::uint64_t saved_id = 0;  // of the file's last state
+  };
+
+  std::mutex mutex_;  // guards newest_, the map and its histories
+  TopologyPtr newest_;
+  std::map<ShardId, Kept> all_;
 };
 
 }  // namespace dkv

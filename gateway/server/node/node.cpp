@@ -162,7 +162,9 @@ class RunningNode final : public Node {
       setup_.log(LogLevel::warning, "cannot save the topology: " + saved.error().message);
     note_own_host(setup_.options, *setup_.first.topology);
     set_aside_.collect();
+    recall_last_states();
     if (auto spawned = spawn(); !spawned) return spawned;
+    histories_.save();  // before the register replaces those states
     if (auto started = world_.start(); !started) return started;
     start_probers();
     // In a secure cluster, another cluster's node fails the client's certificate check.
@@ -221,7 +223,7 @@ class RunningNode final : public Node {
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     end_founding();
     clocks_.keep_all();
-    histories_.save_all();
+    histories_.save();
     backup_times_.save_all();
     repairs_.write_markers();
     http_.reset();
@@ -245,6 +247,7 @@ class RunningNode final : public Node {
     const NodeResources resources = resources_of(data_);
     options_.verdicts->note_space(resources.disk_bytes, resources.disk_free_bytes);
     clocks_.keep();
+    histories_.save();
     backup_times_.save(runtime::boot_now());
     memory_.tend();
     budget_monitor_.sample(runtime::boot_now());
@@ -282,6 +285,13 @@ class RunningNode final : public Node {
   State restart_from(const ReportedTopology& newer) {
     discovered_ = newer;
     return State::outdated;
+  }
+
+  /// A crash may have come before tend() saved the shards' last states. A node that is its own register serves
+  /// at once, so it may crash again before the next tend(). What a sole keeper has accepted is chosen.
+  void recall_last_states() {
+    const auto saved = read_saved_state(data_.path());
+    if (saved && saved->accepted && saved->accepted->keepers.size() == 1) histories_.learn(saved->accepted);
   }
 
   /// The mark of --init lasts until the cluster has formed.
@@ -381,6 +391,7 @@ class RunningNode final : public Node {
     if (const auto& access = setup_.security.access()) access->set_users(topology->users, true);
     const bool is_first = layout_.newest() == nullptr;
     layout_.learn(topology);
+    histories_.learn(topology);
     if (is_first) check_new_hosts(topology);
     monitor_.observe(topology);
     coordinator_.learn(*topology, self_.id);
@@ -456,7 +467,7 @@ class RunningNode final : public Node {
     memory_.remove_copy(id);
     placement_.remove(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
-    histories_.forget(data_.shard_paths(name).log);
+    histories_.forget(id);
     backup_times_.forget(data_.shard_paths(name).log);
     options_.measures->forget(name);
     setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
@@ -518,7 +529,7 @@ class RunningNode final : public Node {
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (!storage) return recovery_.on_open_failed(shard, storage.error());
     for (const std::string& path : store_paths(shard.name)) in_use_.add(path);
-    storage->history = histories_.open(data_.shard_paths(shard.name).log);
+    storage->history = histories_.open(shard.id, data_.shard_paths(shard.name).log);
     backup_times_.open(data_.shard_paths(shard.name).log, options_.measures->of(shard.name));
     const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
     options_.measures->of(shard.name)->show_latency({}, syncs);
