@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <set>
 
 #include "messages/compat.hpp"
@@ -14,6 +15,7 @@
 #include "topology/plan/plan_step.hpp"
 #include "topology/plan/quota_plan.hpp"
 #include "topology/raise.hpp"
+#include "topology/removed_nodes.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {
@@ -46,8 +48,24 @@ namespace {
 /// Ids of the file's nodes are below. Versions only rise, and each makes one node at most: so no id is ever
 /// used twice.
 constexpr std::uint64_t kFirstAddedId = kMaxNodes + 1;
-/// A raised version does not fit into an id. There, each added node uses up a block of so many versions.
+/// A raised version does not fit into an id. There the ids are above this, and each is a step above the last.
+/// The step depends on the version, which a restart changes at random (N3). So a register that was rolled
+/// back or rebuilt hardly ever repeats the id of a node that it has forgotten.
+constexpr std::uint64_t kLeastRaisedId = 500'000'000;
+constexpr std::uint64_t kMostRaisedIdStep = 100'000;
+/// If the last id may be unknown, each added node uses up a block of so many versions instead. The ids of
+/// blocks exceed all others, so a cluster that has one keeps to them.
 constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
+
+/// The id for an added node. None: it needs a block.
+std::optional<std::uint64_t> next_node_id(const Topology& topology) {
+  if (!is_raised(topology.version)) return kFirstAddedId + topology.version;
+  std::uint64_t last = std::max<std::uint64_t>(kLeastRaisedId, topology.nodes.back().id.value);
+  for (const NodeId removed : topology.removed_nodes) last = std::max<std::uint64_t>(last, removed.value);
+  if (topology.removed_nodes.size() == kMaxRemovedNodes || last > kFirstRaisedVersion / kRaisedVersionsPerId)
+    return std::nullopt;
+  return last + 1 + topology.version % kMostRaisedIdStep;
+}
 
 Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
@@ -98,13 +116,12 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
       return refusal("node " + other.name + " has the address " + other.peer +
                      ": remove that node first, or use another address");
   }
-  const bool takes_block = is_raised(topology.version);
-  const std::uint64_t id =
-      takes_block ? topology.version / kRaisedVersionsPerId + 1 : kFirstAddedId + topology.version;
+  const auto next_id = next_node_id(topology);
+  const std::uint64_t id = next_id.value_or(topology.version / kRaisedVersionsPerId + 1);
   if (id > UINT32_MAX) return refusal("node ids are exhausted");
   node->id = NodeId{static_cast<std::uint32_t>(id)};
   TopologyChange change = layout_of(topology);
-  if (takes_block) change.least_version = id * kRaisedVersionsPerId;
+  if (!next_id) change.least_version = id * kRaisedVersionsPerId;
   change.layout->nodes.push_back(std::move(*node));
   return checked(topology, std::move(change));
 }
