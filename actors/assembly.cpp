@@ -199,7 +199,7 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
                     std::make_unique<RegisterActor>(
                         registrar, std::make_shared<const Topology>(file),
                         RegisterOptions{options.process, options.register_rules, listeners,
-                                        options.expects_cluster, options.may_raise_format})});
+                                        options.expects_cluster, options.may_raise_format, options.unix_time})});
   auto disk = open_keeper();
   if (!disk) return disk.error();
   const Address keeper{node, Role::keeper, {}};

@@ -46,6 +46,7 @@ struct NodeOptions {
   RegisterRules register_rules;
   bool expects_cluster = false;           // see RegisterOptions
   std::function<bool()> may_raise_format = [] { return true; };  // see RegisterOptions
+  std::function<Duration()> unix_time{};  // see RegisterOptions
   LeaseTiming timing;
   MemberRules member_rules;
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();

@@ -18,6 +18,8 @@ struct RegisterOptions {
   /// U2: whether no node of an unsupported release is running. Called only while the register has an older
   /// format, and must not wait.
   std::function<bool()> may_raise_format = [] { return true; };
+  /// B11: reads the system's clock, for the first version of a new cluster. Without it, that is 1.
+  std::function<Duration()> unix_time{};
 };
 
 inline Address keeper_at(NodeId node) { return {node, Role::keeper, {}}; }

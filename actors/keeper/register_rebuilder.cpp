@@ -5,6 +5,7 @@
 #include "messages/list_text.hpp"
 #include "messages/lost_keepers.hpp"
 #include "topology/change.hpp"
+#include "topology/clock_version.hpp"
 #include "topology/history.hpp"
 
 namespace dkv {
@@ -73,6 +74,9 @@ Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) con
     out.log(LogLevel::warning,
             "register: the keepers have lost their folders; rebuilding from topology version " +
                 std::to_string(newest->version) + ", the newest saved on any node");
+  } else if (options_.unix_time && options_.rules.found_raised) {
+    // B11. Only one first topology is ever chosen, so the other nodes' clocks do not matter.
+    first.version = founding_version(std::chrono::floor<std::chrono::microseconds>(options_.unix_time()));
   }
   // Those of the newest state may yet be told of their seats, and decide by it. An operator's choice goes
   // first.

@@ -28,6 +28,7 @@ struct RegisterRules {
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing
   SafetyRule scrub_last{};      // C4: a copy is left alone only after it has passed a scrub
   SafetyRule raise_epochs{};    // B9: epochs have risen when the command that raises them is answered
+  SafetyRule found_raised{};    // B11: a new cluster begins at the version that stands for the time
   SafetyRule wait_for_slow{};   // G6: rounds and commands wait for as long as answers are measured to take
   SafetyRule heal_waits{};      // H1: nothing is replaced before it has been missing for the set time
   SafetyRule heal_adds_up{};    // H2: a brief return does not restart that time

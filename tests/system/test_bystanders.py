@@ -156,8 +156,8 @@ class BesideAnotherCluster(SystemTest):
         cluster.wait_healthy()
         self.succeeds(cluster.cli("set", "k", "present"))
         self.succeeds(former.cli("set", "k", "former"))
-        for number in range(cluster.http("a", "GET", "/v1/topology").json()["version"] + 5):
-            self.succeeds(former.cli("user", "add", f"user{number}", "--read=k", f"--out={former.folder / str(number)}"))
+        self.assertGreater(former.http("x", "GET", "/v1/topology").json()["version"],
+                           cluster.http("a", "GET", "/v1/topology").json()["version"])
 
         values = [self.succeeds(cluster.cli(f"--node={former.rpc('x')}", "get", "k")) for _ in range(5)]
         self.assertGreaterEqual(values.count("present"), 4)  # on a busy machine, a seed may answer too late

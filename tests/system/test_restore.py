@@ -44,7 +44,7 @@ class RebuildTest(SystemTest):
 class Import(RebuildTest):
     def test_a_wiped_cluster_repeats_no_version(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"])
-        young_token = next(self.watch(cluster))["id"]  # the new cluster's log begins with the same position
+        young_token = next(self.watch(cluster))["id"]
         written = cluster.http("a", "PUT", "/v1/kv/k", b"old", {"X-Session": "new"})
         token, session = next(self.watch(cluster))["id"], written.headers["X-Session"]
         exported = self.succeeds(cluster.cli("export"))
@@ -72,11 +72,11 @@ class Import(RebuildTest):
     def test_a_cluster_with_keys_keeps_its_epochs_unless_told(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"])
         client = self.client(cluster)
-        client.put("first", "1")
+        epoch = client.put("first", "1")[0]
         self.succeeds(cluster.cli("import", text=lines_of({"k": "1"})))
-        self.assertLess(client.put("k", "2")[0], FIRST_RAISED)
+        self.assertEqual(client.put("k", "2")[0], epoch)
         self.succeeds(cluster.cli("import", "--new-versions", text=lines_of({"k": "1"})))
-        self.assertGreater(client.put("k", "2")[0], FIRST_RAISED)
+        self.assertGreater(client.put("k", "2")[0], epoch)
 
     def test_parallel_imports_do_not_interrupt_each_other(self) -> None:
         cluster = self.cluster()
@@ -392,7 +392,7 @@ class Restore(RebuildTest):
         self.assertEqual(self.contents(cluster), damaged | {"u/missing": "1", "u/changed": "2"})
         self.assertIsNone(client.get_record("u/typed").content_type)
         self.assertEqual(client.get_record("u/equal"), untouched)
-        self.assertLess(client.put("other", "7")[0], FIRST_RAISED, "the backup's own cluster is not paused")
+        self.assertEqual(client.put("other", "7")[0], untouched.version[0], "the backup's own cluster is not paused")
         self.check_times(cluster, folder)
 
     def check_times(self, cluster: Cluster, folder: str) -> None:

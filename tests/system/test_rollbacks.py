@@ -205,11 +205,12 @@ class Rollbacks(RollbackTest):
         self.snapshot(cluster)
         self.succeeds(cluster.cli("shard", "add", "t", "c", "--fewer-copies", "--timeout", "1m"))
         self.write_to_all_copies(cluster, "unneeded/", 10)
+        version = self.version_at(cluster, "a")
         self.roll_back(cluster, "c")
 
         def raise_version():  # so that c's topology wins. The command itself fails, because s is down
             cluster.cli("import", "--new-versions", "--timeout", "2", text="")
-            return self.version_at(cluster, "c") > 10**12
+            return self.version_at(cluster, "c") > version
 
         cluster.wait_ready("c")
         eventually(raise_version, "the version is raised")

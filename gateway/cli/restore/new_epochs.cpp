@@ -1,5 +1,6 @@
 #include "gateway/cli/restore/new_epochs.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "gateway/cli/wait.hpp"
 #include "messages/compat.hpp"
 #include "messages/try.hpp"
+#include "topology/clock_version.hpp"
 
 namespace dkv::cli {
 
@@ -15,26 +17,26 @@ namespace {
 constexpr std::chrono::milliseconds kRaisePause{25};
 /// A dead node delays the command by this much.
 constexpr std::chrono::milliseconds kRaiseStatusTime{1000};
-/// Adding a node moves a raised version ahead by up to two seconds, so it may briefly lead a correct clock.
-constexpr std::chrono::microseconds kMostVersionLead = std::chrono::seconds(20);
+/// Adding a node can move a raised version ahead by two seconds, so it may briefly lead a correct clock.
+constexpr std::uint64_t kMostVersionLead = 20'000'000;
+/// More versions than a cluster counts by itself, also by adding nodes and rebuilding its keepers.
+constexpr std::uint64_t kStepBeyondClock = 200'000'000;
 
-std::uint64_t unix_time_us() {
+std::uint64_t version_of_now() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
+  return clock_version(std::chrono::floor<std::chrono::microseconds>(now));
 }
 
-/// The time, once it is above `old_version`.
-Result<std::uint64_t> version_above(std::uint64_t old_version) {
-  std::uint64_t now = unix_time_us();
-  if (old_version > now + static_cast<std::uint64_t>(kMostVersionLead.count())) {
-    return Error{Errc::bad_request, "this machine's clock is " +
-                                        std::to_string((old_version - now) / 1'000'000) +
-                                        " s behind the backup's topology version, so record versions could "
-                                        "repeat. Set the clock"};
-  }
-  for (const Wait wait("this machine's clock"); now <= old_version; now = unix_time_us())
+/// A version above those of the cluster and of `old_version`: the time's, unless that lags far behind them. A
+/// cluster that was founded under a fast clock stays ahead of a correct one. The step beyond it varies, so
+/// that two restores of one backup get different versions.
+std::uint64_t version_above(std::uint64_t old_version, std::uint64_t own_version) {
+  std::uint64_t now = version_of_now();
+  if (const std::uint64_t highest = std::max(old_version, own_version); highest > now + kMostVersionLead)
+    return highest + kStepBeyondClock + now % kStepBeyondClock;
+  for (const Wait wait("this machine's clock"); now <= old_version; now = version_of_now())
     wait.pause(kRaisePause);
-  return now;
+  return std::max(now, own_version + 1);
 }
 
 /// A primary that has not heard of the new epoch yet would still hand out old versions.
@@ -81,14 +83,15 @@ Result<bool> has_no_keys(Client& client) {
 
 Result<void> raise_epochs(const ClientOptions& options, std::uint64_t old_version,
                           std::chrono::milliseconds patience, bool awaits_primaries) {
-  DKV_TRY(const std::uint64_t version, version_above(old_version));
   CommandSession session(options, kRaiseStatusTime);
   const Wait wait("new epochs", patience);
+  std::uint64_t version = 0;
   bool is_chosen = false;
   while (true) {
     const auto view = look_at_cluster(session.observer());
     Result<void> done = view ? Result<void>() : view.error();
     if (done && !is_chosen) {
+      if (version == 0) version = version_above(old_version, view->topology->version);
       done = send_raise(session, *view, version);
       is_chosen = done.has_value();
     }

@@ -542,6 +542,7 @@ class RunningNode final : public Node {
     options.process = random_number();
     options.timing = timing_of(setup_.first.topology->failover);
     options.machine = machine_time();
+    options.unix_time = [] { return machine_time().system; };
     options.verdicts = std::make_shared<NodeVerdicts>();
     options.rounds = std::make_shared<std::vector<CommitRound>>(options.threads);
     options.copy.has_readers = true;
