@@ -40,6 +40,7 @@ class Split(SystemTest):
         status = cluster.cli("status", through=["a"])
         self.assertNotIn("All is well", status.stdout)
         self.assertIn("the cluster has split", status.stdout)
+        self.assertEqual([cluster.cli("status", *options, through=["a"]).returncode for options in ([], ["--json"], ["--wait"])], [1, 1, 0])
         eventually(lambda: b'code="cluster_split"} 1' in cluster.http("a", "GET", "/metrics").body, "a exports the condition")
         exported = self.succeeds(cluster.cli("export", through=["a"]))
         cluster.kill(*"abc")

@@ -49,7 +49,7 @@ Cell lease_cell(const MemberStatus& member) {
   return {member.lease_ms == 0 ? "not needed" : std::to_string(member.lease_ms) + " ms", Tone::good};
 }
 
-/// Older releases and volatile shards report no sizes.
+/// Volatile shards report no sizes.
 Cell disk_cell(const ShardUsage& usage) {
   if (usage.allocated_bytes == 0) return {"-"};
   return {format_size(usage.live_bytes) + " / " + format_size(usage.allocated_bytes) +
@@ -158,6 +158,10 @@ void print_counts(const ClusterView& view) {
   }
 }
 
+bool has_critical_finding(const Diagnosis& diagnosis) {
+  return std::ranges::count(diagnosis.findings, Severity::critical, &Finding::severity) > 0;
+}
+
 /// The last line. Scripts wait for "All is well", so a pipe gets it whatever the warnings, and nothing else.
 void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
   const auto& shards = view.topology->shards;
@@ -176,7 +180,7 @@ void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
   if (!diagnosis.is_writable) {
     verdict = {served == 0 ? "No shard serves" : "Some requests fail", Tone::bad};
   } else if (!is_well) {
-    verdict = by_severity(diagnosis.findings).front().severity() == Severity::critical
+    verdict = has_critical_finding(diagnosis)
                   ? Cell{"Critical, but every shard accepts writes", Tone::bad}
                   : Cell{"Degraded, but every shard accepts writes", Tone::warning};
   } else if (warnings > 0) {
@@ -260,9 +264,9 @@ class StatusCommand final : public Command {
                 "distrikv status --wait --timeout 1m\n"
                 "distrikv status --json --timeout 1\n",
             .exit_codes =
-                "0 every shard with slots accepts writes, 2 usage error or credentials refused, 3 a shard is "
-                "unavailable or "
-                "read-only, or no node is reachable"};
+                "0 every shard with slots accepts writes, 1 they do, but a finding is critical (not with "
+                "--wait), 2 usage error or credentials refused, 3 a shard is unavailable or read-only, or no "
+                "node is reachable"};
   }
 
   void declare(Usage& usage) override {
@@ -294,7 +298,9 @@ class StatusCommand final : public Command {
       print_cluster_summary(*view, security);
       print_diagnosis(*view, diagnosis, options, shows_all_);
     }
-    return diagnosis.is_writable ? kOk : kUnavailable;
+    if (!diagnosis.is_writable) return kUnavailable;
+    // The caller of --wait asks only whether it can write.
+    return has_critical_finding(diagnosis) && !waits_ ? kProblems : kOk;
   }
 
  private:

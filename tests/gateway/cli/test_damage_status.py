@@ -27,7 +27,7 @@ class DamageStatusTest(ScriptedTest):
 
     def test_without_a_sound_copy_the_primary_is_salvaged(self):
         self.cluster.damage = dict.fromkeys(NAMES, DAMAGE)
-        self.status(0, "no copy is sound", SALVAGE, without=("promote",))
+        self.status(1, "no copy is sound", SALVAGE, without=("promote",))
         self.cluster.leaderless = True
         self.cluster.said = dict.fromkeys(NAMES, (False, "damaged", DAMAGE))
         self.status(3, "unavailable until it has a sound copy", SALVAGE, without=("promote", "takes over"))
@@ -35,18 +35,18 @@ class DamageStatusTest(ScriptedTest):
     def test_an_empty_copy_is_no_alternative_to_a_salvage(self):
         self.cluster.damage = {"alpha": DAMAGE, "beta": DAMAGE}
         self.cluster.durable["gamma"] = 0
-        self.status(0, "no copy is sound", without=("promote",))
+        self.status(1, "no copy is sound", without=("promote",))
 
     def test_a_sound_copy_that_is_behind_leaves_a_choice(self):
         self.cluster.damage = {"alpha": DAMAGE, "beta": DAMAGE}
-        self.status(0, SALVAGE, "lose the writes that it lacks, stop alpha and run: distrikv promote city --to gamma --force")
+        self.status(1, SALVAGE, "lose the writes that it lacks, stop alpha and run: distrikv promote city --to gamma --force")
         self.cluster.said = {"gamma": (False, "copying", "")}  # it waits for a snapshot that the primary refuses
-        self.status(0, "distrikv promote city --to gamma --force", without=("no copy is sound",))
+        self.status(1, "distrikv promote city --to gamma --force", without=("no copy is sound",))
 
     def test_a_node_that_may_hold_the_last_sound_copy_is_neither_removed_nor_emptied(self):
         self.cluster.damage = {"alpha": DAMAGE}
         self.cluster.down = {"beta"}
-        self.status(0, "Start beta with the existing data", without=("node remove", "empty data folder", "promote"))
+        self.status(1, "Start beta with the existing data", without=("node remove", "empty data folder", "promote"))
 
     def test_no_promotion_prefers_a_damaged_copy(self):
         self.cluster.damage = {"beta": DAMAGE}
@@ -55,7 +55,7 @@ class DamageStatusTest(ScriptedTest):
         self.cluster.down, self.cluster.isolated = {"alpha", "gamma"}, {"beta"}
         self.status(3, "Start alpha and gamma", without=("promote",))
         self.cluster.lead("beta")
-        self.status(0, "Start alpha and gamma", without=("promote",))
+        self.status(1, "Start alpha and gamma", without=("promote",))
 
     def test_a_full_primary_is_not_told_to_fail_over_to_a_damaged_replica(self):
         self.cluster.said = {"alpha": (False, "read_only", "the disk is full")}

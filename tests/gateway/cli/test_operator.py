@@ -116,7 +116,7 @@ class OperatorTest(ScriptedTest):
         self.cluster.down = {"gamma"}
         self.expect(self.distrikv("status", timeout="1"), 0, "2 of 3 remain, and a majority is 2", "distrikv node remove gamma")
         self.cluster.isolated = {"alpha", "beta"}
-        self.expect(self.distrikv("status", timeout="1"), 0, "no replica can take over", "distrikv recover --lost gamma")
+        self.expect(self.distrikv("status", timeout="1"), 1, "no replica can take over", "distrikv recover --lost gamma")
 
     def test_status_names_isolated_nodes_and_those_that_are_behind(self):
         self.cluster.isolated = {"beta"}
