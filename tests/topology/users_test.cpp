@@ -71,7 +71,7 @@ TEST_F(UserCommands, RefuseWhatWouldMisleadOrLockOut) {
   EXPECT_TRUE(is_refused(ControlAction::remove_user, {"admin"}, "last admin"));
 }
 
-TEST_F(UserCommands, AGrantReplacesItsPrefixAndARevocationRemovesAllBelow) {
+TEST_F(UserCommands, AGrantWidensItsPrefixAndARevocationRemovesAllBelow) {
   using rpc::ControlAction;
   ASSERT_EQ(run(ControlAction::add_user, user_named("app", UserRole::user, {{"b"}, {"a/1", Access::write}})),
             "");

@@ -98,7 +98,7 @@ std::string command_line_of(const rpc::Control& command) {
   if (command.quota.evicts) line += " --evict";
   if (command.user.role != UserRole::user) line.append(" role ").append(name_of(command.user.role));
   for (const Grant& grant : command.user.grants) {
-    const bool names_access = command.action != rpc::ControlAction::revoke;
+    const bool names_access = command.action != rpc::ControlAction::revoke || grant.access == Access::write;
     line.append(" ").append(names_access ? name_of(grant.access) : "prefix");
     line += ' ' + quoted_for_log(grant.prefix);
   }

@@ -10,15 +10,20 @@ namespace dkv {
 
 namespace {
 
-/// A grant replaces an earlier one on the same prefix.
+/// A prefix has one grant, and a write grant includes reading.
 void add_grants(User& user, const std::vector<Grant>& grants) {
   for (const Grant& grant : grants) {
-    std::erase_if(user.grants, [&](const Grant& old) { return old.prefix == grant.prefix; });
-    user.grants.push_back(grant);
+    const auto held = std::ranges::find(user.grants, grant.prefix, &Grant::prefix);
+    if (held == user.grants.end()) {
+      user.grants.push_back(grant);
+    } else if (grant.access == Access::write) {
+      held->access = Access::write;
+    }
   }
   std::ranges::sort(user.grants, {}, &Grant::prefix);
 }
 
+/// Revoking `read` removes the grants within the prefix, and revoking `write` leaves them for reading.
 /// Refuses a revocation that would report success while another grant still gives the same access.
 Result<void> remove_grants(User& user, const User& revoked) {
   if (revoked.role != UserRole::user && user.role > revoked.role)
@@ -26,13 +31,19 @@ Result<void> remove_grants(User& user, const User& revoked) {
                    ": revoke that");
   if (revoked.role == user.role) user.role = UserRole::user;
   for (const Grant& grant : revoked.grants) {
-    const auto is_removed = [&](const Grant& old) { return old.prefix.starts_with(grant.prefix); };
-    std::erase_if(user.grants, is_removed);
+    const auto is_within = [&](const Grant& old) { return old.prefix.starts_with(grant.prefix); };
+    if (grant.access == Access::read) std::erase_if(user.grants, is_within);
+    for (Grant& old : user.grants) {
+      if (is_within(old)) old.access = Access::read;
+    }
   }
   for (const Grant& grant : revoked.grants) {
     if (user.role == UserRole::admin)
       return refusal("user " + user.name + " is an admin and may use every key: revoke that role");
-    const auto covers = [&](const Grant& old) { return grant.prefix.starts_with(old.prefix); };
+    const auto covers = [&](const Grant& old) {
+      return grant.prefix.starts_with(old.prefix) &&
+             (grant.access == Access::read || old.access == Access::write);
+    };
     if (std::any_of(user.grants.begin(), user.grants.end(), covers))
       return refusal("user " + user.name +
                      " has a grant on a shorter prefix, which covers this one: revoke that");

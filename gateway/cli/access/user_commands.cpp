@@ -84,11 +84,13 @@ void declare_revocation(Usage& usage, UserInput& input) {
   usage.option("--prefix", "PREFIX", input.revoked,
                "Remove all grants that start with this prefix (repeatable)");
   usage.flag("--all-prefixes", input.revokes_all, "Remove all grants");
+  usage.option("--write", "PREFIX", input.write,
+               "Make all grants that start with this prefix read-only (repeatable)");
+  usage.flag("--write-all", input.write_all, "Make all grants read-only");
   usage.flag("--if-exists", input.if_exists, "Succeed even if a prefix matches no grant");
   declare_role(usage, input, "Remove this role");
 }
 
-/// Writes come after reads, so that they win on the same prefix.
 Result<void> complete_grants(UserInput& input) {
   User& user = input.command.user;
   auto added = append_grants(user, Access::read, input.read, input.read_all, "--read-all");
@@ -118,7 +120,7 @@ Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
       return change_user(options, input, "updated user " + user.name);
     case rpc::ControlAction::revoke:
       if (!admin::names_rights(user))
-        return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
+        return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes, --write or --role"};
       return change_user(options, input, "user " + user.name + " does not have these rights now");
     case rpc::ControlAction::remove_user:
       return change_user(options, input, "removed user " + user.name);
@@ -143,10 +145,12 @@ constexpr UserKind kUserKinds[] = {
      "distrikv user add prometheus --role monitor\n"
      "distrikv user add asha --read-all --expires 90d\n"},
     {"grant", rpc::ControlAction::grant, declare_grants, "Give a user access to prefixes, or a role",
-     "A grant replaces an earlier one on the same prefix.", "distrikv user grant shop --read stock/\n"},
+     "A grant only adds rights. To make one read-only, use user revoke --write.",
+     "distrikv user grant shop --read stock/\n"},
     {"revoke", rpc::ControlAction::revoke, declare_revocation, "Take grants or a role from a user",
      "The command is rejected if a shorter prefix or the admin role would keep the access.",
      "distrikv user revoke shop --prefix stock/\n"
+     "distrikv user revoke shop --write cart/\n"
      "distrikv user revoke asha --role admin\n"},
     {"rotate", rpc::ControlAction::rotate_token, declare_token,
      "Replace a user's token and print the new one",

@@ -33,7 +33,7 @@ Result<ControlAction> user_action(std::string_view method, std::string_view suff
 /// Adds one parameter of the query to `user`.
 Result<void> read_right(std::string_view parameter, bool revokes, User& user) {
   Parameters one;
-  const auto added = revokes ? one.add(parameter, {"role", "prefix", "all-prefixes"})
+  const auto added = revokes ? one.add(parameter, {"role", "prefix", "all-prefixes", "write", "write-all"})
                              : one.add(parameter, {"role", "read", "write", "read-all", "write-all"});
   if (!added) return added.error();
   if (const std::string* name = one.find("role")) {
@@ -48,9 +48,9 @@ Result<void> read_right(std::string_view parameter, bool revokes, User& user) {
     if (prefix == nullptr) continue;
     // An unset shell variable must not stand for every key.
     if (prefix->empty()) {
-      return Error{Errc::bad_request, std::string("the parameter '") + name +
-                                          "' is empty; for all keys, use " +
-                                          (revokes ? "all-prefixes" : std::string(name) + "-all") + "=true"};
+      const std::string all = revokes && access == Access::read ? "all-prefixes" : std::string(name) + "-all";
+      return Error{Errc::bad_request,
+                   std::string("the parameter '") + name + "' is empty; for all keys, use " + all + "=true"};
     }
     user.grants.push_back({*prefix, access});
   }
@@ -88,7 +88,7 @@ Result<void> read_rights(std::string_view query, Parameters& single, rpc::Contro
     if (user.grants.size() > kMaxGrants)
       return Error{Errc::bad_request, "a user can have at most " + std::to_string(kMaxGrants) + " grants"};
   }
-  // Of two grants on one prefix the last counts, and that must be the write.
+  // Reads come first, as in the CLI's command, so that both have the same audit line.
   std::stable_partition(user.grants.begin(), user.grants.end(),
                         [](const Grant& grant) { return grant.access == Access::read; });
   if (command.action != ControlAction::add_user && !admin::names_rights(user))
