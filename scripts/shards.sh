@@ -44,7 +44,7 @@ members_of() {
 
 # drop_node NODE: once the cluster has no need of it, ends it and deletes its folder.
 drop_node() {
-  ask node remove "$1" >/dev/null || fail "node $1 was not removed; see the error above." "Run the command again to resume."
+  ask node remove "$1" --if-exists >/dev/null || fail "node $1 was not removed; see the error above." "Run the command again to resume."
   forget_node "$run_dir" "$1"
 }
 

@@ -33,12 +33,12 @@ class LostWrites:
             self._run(f"shard add-copy {SHARD} {node}")
         if ending == "nodes":
             with concurrent.futures.ThreadPoolExecutor() as pool:
-                list(pool.map(self._run, [f"node remove {node} --fewer-copies" for node in (PRIMARY, REPLICA)]))
+                list(pool.map(self._run, [f"node remove {node} --fewer-copies --if-exists" for node in (PRIMARY, REPLICA)]))
         elif ending != "stay":
             for node in PRIMARY, REPLICA:
                 self._run(f"shard remove-copy {SHARD} {node} --copies 2")
         if ending == "shard":
-            self._run(f"shard remove {SHARD}")
+            self._run(f"shard remove {SHARD} --if-exists")
         for node in PRIMARY, REPLICA:
             cluster.revive(node, by_join=True)
             if self._choice.random() < 0.5:

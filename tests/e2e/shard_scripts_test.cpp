@@ -66,7 +66,8 @@ TEST_F(ShardScripts, FourCitiesBecomeFiveAndFourAgain) {
   for (const pid_t pid : pids) EXPECT_TRUE(is_gone(pid));
   EXPECT_FALSE(fs::exists(run_dir_ / "pune"));
   EXPECT_FALSE(fs::exists(run_dir_ / "pune-replica"));
-  const Finished gone = script("remove-shard", {"pune"});
+  EXPECT_EQ(script("remove-shard", {"pune"}).code, 1);
+  const Finished gone = script("remove-shard", {"pune", "--if-exists"});
   EXPECT_EQ(gone.code, 0) << gone.err;
   EXPECT_NE(gone.out.find("chennai delhi hyderabad mumbai"), std::string::npos) << gone.out;
 }

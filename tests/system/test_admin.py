@@ -47,8 +47,8 @@ QUOTAS = [
 ]
 LAYOUT = [
     Change("heal after 30m", "PUT /v1/heal?after=30m", []),
-    Change("node remove typo", "DELETE /v1/nodes/typo", ["nothing_removed"]),
-    Change("shard remove typo", "DELETE /v1/shards/typo", ["nothing_removed"]),
+    Change("node remove typo --if-exists", "DELETE /v1/nodes/typo", ["nothing_removed"]),
+    Change("shard remove typo --if-exists", "DELETE /v1/shards/typo", ["nothing_removed"]),
     Change("node move c --host 127.0.0.9 --dry-run", "PUT /v1/nodes/c?move=true&host=127.0.0.9&dry-run=true", ["node_still_running"]),
     Change("shard add cache c --volatile --dry-run", "PUT /v1/shards/cache?nodes=c&store=memory&dry-run=true", ["shard_gets_no_slots"]),
     Change("shard remove-copy s1 b --dry-run", "DELETE /v1/copies/s1/b?dry-run=true", ["last_replica"]),
@@ -63,6 +63,11 @@ class SameWarnings(SystemTest):
     def run_commands(self, commands):
         for command in commands:
             self.succeeds(self.nodes.cli(*command.split(), "--timeout=60"))
+
+    def refusal(self, command: str) -> str:
+        done = self.nodes.cli(*command.split(), "--timeout=60")
+        self.assertEqual(done.returncode, 2, done.stdout + done.stderr)
+        return str(done.stderr)
 
     def through_cli(self, change):
         done = self.nodes.cli(*change.command.split(), "--json", "--timeout=60")
@@ -105,6 +110,34 @@ class SameWarnings(SystemTest):
         self.assertEqual(answer.status, 404, answer.body)
         self.assertEqual([grant["prefix"] for grant in self.nodes.http("a", "GET", "/v1/users/ada").json()["grants"]], ["cart/"])
         self.run_commands(["user revoke ada --prefix=cart/"] * 2)
+
+    def test_a_grant_only_adds_rights_and_a_revocation_of_writes_leaves_reads(self) -> None:
+        def grants() -> dict[str, str]:
+            return {grant["prefix"]: grant["access"] for grant in json.loads(self.succeeds(self.nodes.cli("user", "list", "--json")))["users"][0]["grants"]}
+
+        for send in self.through_cli, self.through_http:
+            with self.subTest(send.__name__):
+                self.run_commands(["user add ada --read-all --write shop/ --write shop/own/ --write tax/"])
+                [(code, _)] = send(Change("user grant ada --read shop/", "POST /v1/users/ada/grant?read=shop/", []))
+                self.assertEqual((code, grants()["shop/"]), ("read_grant_is_writable", "write"))
+                for _ in range(2):
+                    self.assertEqual(send(Change("user revoke ada --write shop/", "POST /v1/users/ada/revoke?write=shop/", [])), [])
+                    self.assertEqual(grants(), {"": "read", "shop/": "read", "shop/own/": "read", "tax/": "write"})
+                self.assertIn("shorter prefix", self.refusal("user revoke ada --write tax/rates/"))
+                self.assertIn('"txa/"', self.refusal("user revoke ada --write txa/"))
+                send(Change("user revoke ada --write-all", "POST /v1/users/ada/revoke?write-all=true", []))
+                self.assertEqual(list(grants().values()), ["read"] * 4)
+                self.run_commands(["user remove ada"])
+
+    def test_the_cli_fails_on_a_name_that_does_not_exist(self) -> None:
+        for command in ("node remove typo", "node drain typo", "node undrain typo", "node zone typo z", "node move typo --host 127.0.0.9",
+                        "node keepers a b typo", "shard remove typo", "shard weigh typo 2", "shard add-copy typo a", "shard add-copy s1 typo",
+                        "shard remove-copy typo b", "shard remove-copy s1 typo", "failover typo", "failover s1 --to typo", "verify typo",
+                        "verify s1 --repair typo", "compact --shard typo", "compact --on typo", "quota remove typo", "user remove typo",
+                        "lease list --owner typo"):
+            with self.subTest(command):
+                self.assertIn("typo", self.refusal(command))
+        self.run_commands(["lease list --owner admin", "user add ada", "lease list --owner ada", "lease list --owner (removed)"])
 
     def test_quotas(self):
         self.compare(QUOTAS)

@@ -48,3 +48,5 @@ class NewShards(SystemTest):
         self.assertEqual(copies_by_shard(f"{network}1"), {"shard-1": 3, "pune": 3})
         self.succeeds(script("remove-shard", "pune"))
         self.assertEqual(list(folder.glob("run/pune*/")), [])
+        self.assertEqual(script("remove-shard", "pune").returncode, 1)
+        self.succeeds(script("remove-shard", "pune", "--if-exists"))

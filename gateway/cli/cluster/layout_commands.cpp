@@ -1,6 +1,8 @@
 // `distrikv node`, `shard`, `rebalance`, `min-in-sync` and the settings of `heal` and
 // `compression`. Each builds a control request for change_layout().
 
+#include <algorithm>
+
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/compression_command.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
@@ -38,6 +40,7 @@ struct LayoutInput {
   admin::RebalanceOptions rebalance;
   bool waits = false;
   bool allows_fewer_copies = false;  // of a new shard
+  bool needs_existing = false;       // a removal without --if-exists
   std::chrono::milliseconds duration{};
 };
 
@@ -63,8 +66,16 @@ void declare_addresses(Usage& usage, LayoutInput& input) {
   usage.parsed("--zone", "ZONE", input.zone, parse_zone, "Its zone, such as a rack or an availability zone");
 }
 
+void declare_if_exists(Usage& usage, LayoutInput& input) {
+  input.needs_existing = true;
+  usage.flag(
+      "--if-exists", [&input] { input.needs_existing = false; },
+      "Succeed even if the name is unknown, as after a finished removal");
+}
+
 void declare_node_remove(Usage& usage, LayoutInput& input) {
   declare_node(usage, input);
+  declare_if_exists(usage, input);
   usage.flag(
       "--fewer-copies", [&input] { compat::set_allows_fewer_copies(input.request, true); },
       "Accept fewer replicas if no other node can take them");
@@ -82,6 +93,11 @@ void declare_keepers(Usage& usage, LayoutInput& input) {
 
 void declare_shard(Usage& usage, LayoutInput& input) {
   usage.argument("SHARD", input.request.shard, "Shard name");
+}
+
+void declare_shard_remove(Usage& usage, LayoutInput& input) {
+  declare_shard(usage, input);
+  declare_if_exists(usage, input);
 }
 
 void declare_shard_add(Usage& usage, LayoutInput& input) {
@@ -185,6 +201,20 @@ Result<void> complete_request(LayoutInput& input) {
   return {};
 }
 
+/// Fails a removal that has found nothing to remove. The nodes accept it, because they cannot tell a misspelt
+/// name from a request that is repeated after its answer was lost.
+Result<admin::Outcome> require_removal(Result<admin::Outcome> outcome) {
+  if (!outcome) {
+    Error error = outcome.error();
+    if (exit_code_of(error.code) == kUnavailable) error.message += ". Run the command again with --if-exists";
+    return error;
+  }
+  const auto unknown = std::ranges::find(outcome->warnings, admin::kNothingRemoved, &admin::Warning::code);
+  if (unknown == outcome->warnings.end()) return outcome;
+  return Error{Errc::bad_request,
+               unknown->message + ". Correct the name, or add --if-exists if it may be gone already"};
+}
+
 struct LayoutKind {
   const CommandGroup* group;
   const char* name;
@@ -218,7 +248,7 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Add a shard and migrate its share of the slots to it",
      "distrikv shard add pune pune pune-replica\n"
      "distrikv shard add goa --dry-run\n"},
-    {&kShardGroup, "remove", rpc::ControlAction::remove_shard, declare_shard,
+    {&kShardGroup, "remove", rpc::ControlAction::remove_shard, declare_shard_remove,
      "Migrate a shard's slots to the other shards and remove it", "distrikv shard remove pune\n"},
     {&kShardGroup, "weigh", rpc::ControlAction::weigh_shard, declare_shard_weigh,
      "Change a shard's share of the slots", "distrikv shard weigh pune 2\n"},
@@ -273,6 +303,7 @@ class LayoutCommand final : public Command {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
     const rpc::Control& request = input_.request;
     auto outcome = change_layout(options, request, input_.allows_fewer_copies);
+    if (input_.needs_existing) outcome = require_removal(std::move(outcome));
     if (!outcome) return outcome.error();
     if (request.action == rpc::ControlAction::compression_off) {
       if (const auto warning = check_space_for_plain_values(options))

@@ -7,8 +7,11 @@
 #include "gateway/cli/data/durations.hpp"
 #include "gateway/cli/lock/lease_report.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/common/admin/users.hpp"
 #include "gateway/common/json/leases.hpp"
 #include "gateway/text/lease_text.hpp"
+#include "messages/try.hpp"
+#include "topology/access/credentials.hpp"
 
 namespace dkv::cli {
 
@@ -160,6 +163,23 @@ int exit_code_of_leases(const LeasePage& page) {
   return page.unavailable_shards.empty() ? kOk : kUnavailable;
 }
 
+/// A misspelt owner must not pass for a user without leases.
+Result<void> check_lease_owner(Client& client, const std::string& name) {
+  if (name.empty() || name == "-" || name == "(removed)") return {};
+  DKV_TRY(const TopologyPtr topology, client.topology());
+  Error why{Errc::unavailable, "no node is reachable"};
+  for (const NodeInfo& node : topology->nodes) {
+    const auto whole = client.whole_topology_of(node.rpc);
+    if (!whole) continue;
+    const auto user = admin::find_user(whole->users, name);
+    if (user || (whole->users.empty() && name == kFirstAdminName)) return {};
+    // A later node may have a newer topology.
+    why = {Errc::bad_request,
+           user.error().message + ". The leases of removed users have the owner (removed)"};
+  }
+  return why;
+}
+
 class ListLeasesCommand final : public LeaseCommand {
   Help help() const override {
     return help_of("list", "List leases with their owners, time left, keys and waiters",
@@ -187,6 +207,9 @@ class ListLeasesCommand final : public LeaseCommand {
       if (!page) return page.error();
       add_matches(std::move(*page), all);
     } while (all.next && all.leases.size() < limit_ && all.unavailable_shards.empty());
+    if (all.leases.empty()) {
+      if (const auto known = check_lease_owner(client, owner_); !known) return known.error();
+    }
     if (json) {
       print(http::lease_page_json(all));
     } else if (prints_ids_) {

@@ -55,7 +55,7 @@ Finding zero_weight_notice(const ClusterView& view, const ShardInfo& shard) {
   const SlotMap& goal = view.topology->goal;
   // The topology does not record the weight that the shard had, or was to get.
   constexpr const char* kWeightNote = "with weight 1, unless you add --weight N";
-  const auto remove = AdvisedCommand::for_cluster({"shard", "remove", shard.name});
+  const auto remove = AdvisedCommand::for_cluster({"shard", "remove", shard.name, "--if-exists"});
   AdvisedCommand::Words add{"shard", "add", shard.name, view.name_of(shard.primary)};
   Finding finding{FindingCode::shard_changing, {.shard = shard.name}, "Shard " + shard.name};
   if (slots == 0) {
@@ -169,7 +169,7 @@ void add_node_notices(const ClusterView& view, Diagnosis& diagnosis) {
     diagnosis.add({.code = FindingCode::node_leaving,
                    .subject = {name},
                    .what = "Node " + name + " is being removed" + (duties.empty() ? "" : " and is still ") + duties + ".",
-                   .actions = {{"To finish, run:", AdvisedCommand::for_cluster({"node", "remove", name})}}});
+                   .actions = {{"To finish, run:", AdvisedCommand::for_cluster({"node", "remove", name, "--if-exists"})}}});
   }
   for (const NodeId id : topology.drained) {
     const std::string& name = view.name_of(id);

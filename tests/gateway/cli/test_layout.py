@@ -107,9 +107,25 @@ class LayoutTest(ScriptedTest):
         self.answer_in_turn((ERROR, [BAD_REQUEST, 'there is no node "pune"']))
         self.expect(self.distrikv("shard", "add", "town", "pune", "--fewer-copies"), 2, 'there is no node "pune"')
 
-    def test_removing_what_is_not_there_says_so(self):
-        self.expect(self.distrikv("shard", "remove", "ctiy"), 0, 'there is no shard "ctiy"')
-        self.expect(self.distrikv("node", "remove", "bta"), 0, 'there is no node "bta"')
+    def test_removing_what_is_not_there_fails_without_if_exists(self):
+        for kind in "shard", "node":
+            for options in [], ["--dry-run"], ["--json"]:
+                self.expect(self.distrikv(kind, "remove", "typo", *options), 2, f'there is no {kind} "typo"', "--if-exists")
+            self.expect(self.distrikv(kind, "remove", "typo", "--if-exists"), 0, f'there is no {kind} "typo"')
+
+    def test_a_removal_that_times_out_says_how_to_repeat_it(self):
+        self.cluster.on_control = lambda *_: (ERROR, [UNAVAILABLE, "no majority of the keepers"])
+        self.expect(self.distrikv("node", "remove", "beta", timeout="0.5"), 3, "again with --if-exists")
+
+    def test_a_removal_succeeds_although_its_last_attempt_finds_nothing(self):
+        self.cluster.town = Town(slots=0, goal=0, weight=0)
+
+        def lose_the_answer(*_):
+            self.cluster.town = None
+            self.answer_in_turn((CONTROL, ["done"]))
+            return ERROR, [UNAVAILABLE, "no majority of the keepers"]
+        self.cluster.on_control = lose_the_answer
+        self.expect(self.distrikv("shard", "remove", "town"), 0, "done")
 
     def test_moving_a_running_node_says_to_restart_it(self):
         self.expect(self.distrikv("node", "move", "beta", "--host", "127.0.0.10"), 0, "beta is still running", "--join")
@@ -199,7 +215,7 @@ class LayoutTest(ScriptedTest):
         self.cluster.town = Town(slots=0, goal=0, weight=0)
         self.expect(self.distrikv("status"), 0, "Shard town has no slots: it is being added or removed", "--weight N")
         self.cluster.town = Town(slots=100, goal=0, weight=0)
-        self.expect(self.distrikv("status"), 0, "Shard town is being removed and still has 100 slots")
+        self.expect(self.distrikv("status"), 0, "Shard town is being removed and still has 100 slots", "shard remove town --if-exists")
         self.cluster.town = Town(slots=100, goal=100, weight=0)
         self.expect(self.distrikv("status"), 0, "migration was stopped", "keep the shard, run: distrikv shard add town gamma ",
                     "--weight N")
@@ -207,7 +223,7 @@ class LayoutTest(ScriptedTest):
     def test_status_shows_nodes_that_are_being_removed(self):
         self.cluster.leaving = ["beta"]
         self.expect(self.distrikv("status"), 0,
-                    "Node beta is being removed and is still replica of shard city. To finish, run: distrikv node remove beta")
+                    "Node beta is being removed and is still replica of shard city. To finish, run: distrikv node remove beta --if-exists")
         self.assertEqual(self.status()["leaving"], ["beta"])
 
     def test_status_reports_a_removal_that_cannot_finish(self):
