@@ -21,7 +21,6 @@
 #include "messages/list_text.hpp"
 #include "messages/try.hpp"
 #include "topology/members.hpp"
-#include "topology/min_in_sync.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -154,10 +153,6 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
     }
     auto answer = session_.send(node_, command);
     if (answer) return answer;
-    if (command.action == rpc::ControlAction::set_min_in_sync &&
-        compat::min_in_sync(command) == kDefaultMinInSync && answer.error().code == Errc::bad_request)
-      answer = Error{Errc::bad_request,
-                     node_ + " runs 0.8.0, which lacks min-in-sync default; finish the upgrade"};
     if (!compat::step_in_progress(answer.error())) {
       node_.clear();
     } else if (const auto known = session_.observer().whole_topology_of(node_)) {

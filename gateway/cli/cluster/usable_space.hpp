@@ -17,7 +17,7 @@ namespace dkv::cli {
 inline constexpr std::chrono::milliseconds kSpaceCheckTime{2000};
 
 /// The free space above the reserve, the stores' unused pages, and the logs, which a filling disk trims.
-/// `node` is from a view with StatusDetail::usage. Nothing if it is silent, or runs a release before 0.4.0.
+/// `node` is from a view with StatusDetail::usage. Nothing if it does not report its disk's size.
 inline std::optional<std::uint64_t> usable_space_of(const Answer& node) {
   if (!node.status || !node.status->health || node.status->health->disk_bytes == 0) return std::nullopt;
   std::uint64_t bytes = node.status->health->free_bytes;

@@ -120,7 +120,7 @@ bool has_outside_address(const NodeInfo& node) {
   return endpoint && !is_loopback_host(endpoint->host);
 }
 
-/// How other machines can reach the cluster; empty if they cannot. Older releases do not report --listen.
+/// How other machines can reach the cluster; empty if they cannot.
 std::string exposure_of(const ClusterView& view) {
   if (std::any_of(view.topology->nodes.begin(), view.topology->nodes.end(), has_outside_address))
     return "has addresses beyond loopback";
