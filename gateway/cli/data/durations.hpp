@@ -15,11 +15,26 @@ inline constexpr DurationRange kLeaseTtlRange{std::chrono::milliseconds(kMinLeas
                                               std::chrono::milliseconds(kMaxLeaseMs),
                                               "from 2s to 24h, as the TTL of a lease must be"};
 
+/// Like read_duration(), but it names a Unix time, in seconds or in milliseconds, as the mistake.
+inline Result<std::chrono::milliseconds> read_ttl_in(const std::string& text, const DurationRange& range) {
+  for (const auto bare_unit : {range.bare_unit, std::chrono::milliseconds(1)}) {
+    const auto time = parse_duration(text, bare_unit).value_or(std::chrono::milliseconds(0));
+    if (auto checked = check_not_timestamp(static_cast<std::uint64_t>(time.count())); !checked)
+      return checked.error();
+  }
+  return read_duration(text, range);
+}
+
+/// Errors: bad_request.
+inline Result<std::chrono::milliseconds> read_lease_ttl_option(const std::string& text) {
+  return read_ttl_in(text, kLeaseTtlRange);
+}
+
 /// A duration, "forever" or "keep". Errors: bad_request.
 inline Result<Ttl> read_ttl_option(const std::string& text) {
   if (auto ttl = parse_ttl(text)) return ttl;
   const auto time =
-      read_duration(text, {kWaitRange.min, kWaitRange.max, "from 1ms to 100 years, forever or keep"});
+      read_ttl_in(text, {kWaitRange.min, kWaitRange.max, "from 1ms to 100 years, forever or keep"});
   if (!time) return time.error();
   return Ttl{Ttl::Kind::limited, static_cast<std::uint64_t>(time->count())};
 }

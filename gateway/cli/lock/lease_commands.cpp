@@ -72,7 +72,8 @@ class CreateLeaseCommand final : public LeaseCommand {
   }
 
   void declare(Usage& usage) override {
-    usage.duration("TTL", ttl_, kLeaseTtlRange, "How long it lasts without a renewal: 2s to 24h").required();
+    usage.parsed("TTL", "", ttl_, read_lease_ttl_option, "How long it lasts without a renewal: 2s to 24h")
+        .required();
   }
 
   Result<int> send(const ClientOptions& settings, bool json) override {

@@ -90,8 +90,8 @@ class LockCommand final : public Command {
   void declare(Usage& usage) override {
     usage.argument("NAME", key_, "The lock's key");
     usage.trailing("COMMAND", misplaced_, "The command and its arguments");
-    usage.duration(
-        "--ttl", ttl_, kLeaseTtlRange,
+    usage.parsed(
+        "--ttl", "DURATION", ttl_, read_lease_ttl_option,
         "How long the lock outlives a crash: 2s to 24h (default: 15s, or five times a longer --grace)");
     usage.duration("--wait", lock_.timeout, kWaitRange,
                    "Give up after this time; 0 tries once (default: no limit)");
