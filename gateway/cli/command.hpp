@@ -40,6 +40,8 @@ class Command {
   virtual void declare(Usage& /*usage*/) {}
   /// If not null, receives all words after `--` unchanged. Otherwise they are arguments.
   virtual std::vector<std::string>* trailing_words() { return nullptr; }
+  /// Called instead of run() if the command line is invalid. Some fields may be set.
+  virtual void on_usage_error() {}
   /// Called at most once, after parsing. Prints the results, and returns the exit code. The caller passes an
   /// error to report().
   virtual Result<int> run(const GlobalOptions& options) = 0;

@@ -258,7 +258,8 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   app.require_subcommand(1)->footer(footer_of(kProgramHelp));
   declare_globals(app, options, Globals::all);
   declare_commands(app, commands, options, chosen);
-  if (const auto words = without_globals(app, argc, argv); !words.empty() && words.front() == "help")
+  const auto words = without_globals(app, argc, argv);
+  if (!words.empty() && words.front() == "help")
     return print_help(app, std::vector<std::string>(words.begin() + 1, words.end()));
   try {
     refuse_empty_options(argc, argv);
@@ -268,7 +269,13 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
       throw CLI::ExcludesError("--topology", "--node");
   } catch (const CLI::ParseError& error) {
     // --help and --version also throw, with code 0.
-    return error.get_exit_code() == 0 ? app.exit(error) : report_usage(app, error);
+    if (error.get_exit_code() == 0) return app.exit(error);
+    const int code = report_usage(app, error);
+    for (const auto& command : commands) {
+      const Help help = command->help();
+      if (help.group == nullptr && !words.empty() && words.front() == help.name) command->on_usage_error();
+    }
+    return code;
   }
   const int result = conclude(run_command(*chosen, options), options.json);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {

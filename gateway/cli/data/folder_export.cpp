@@ -18,6 +18,7 @@
 #include "gateway/recovery/salvage/copy_remains.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/reserved/transactions.hpp"
+#include "messages/restore_marker_key.hpp"
 
 namespace dkv::cli {
 
@@ -62,7 +63,8 @@ class FolderExporter {
         if (!intent || !intent->is_receipt()) ++undecided;
       }
       if (is_reserved(key) || (knows_slots && !topology->owns(shard->id, key))) return {};
-      return records.present(record, now_ms_, take_);
+      if (key == kRestoreMarkerKey) result.has_restore_marker = true;
+      return is_in_range(range_, key) ? records.present(record, now_ms_, take_) : Result<void>();
     });
     if (undecided > 0)
       result.warnings.push_back(
@@ -74,7 +76,7 @@ class FolderExporter {
 
  private:
   bool is_needed(std::string_view key) const {
-    if (!is_reserved(key)) return is_in_range(range_, key);
+    if (!is_reserved(key)) return is_in_range(range_, key) || key == kRestoreMarkerKey;
     return backup::RecordMap::is_attribute(key) || record_kind(key) == RecordKind::intent;
   }
 

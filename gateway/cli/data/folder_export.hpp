@@ -12,6 +12,7 @@ namespace dkv::cli {
 struct FolderExport {
   bool is_complete = true;  // false: the files are damaged, and the warnings say what is missing
   std::vector<std::string> warnings{};
+  bool has_restore_marker = false;  // even outside the range
 };
 
 /// `path` is a data folder, or the folder of one copy. Passes the records in `range` to `take`, shard by

@@ -1,4 +1,5 @@
 // `distrikv import`: stores records while record_reader parses them.
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -20,6 +21,8 @@
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/wall_clock.hpp"
 
 namespace dkv::cli {
 
@@ -42,6 +45,10 @@ class Importer {
       leased_in_source_.add(record.key);
       return {};
     }
+    if (record.is_expired) {
+      ++expired_;
+      return {};
+    }
     bytes_ += record.key.size() + record.value.size();
     records_.push_back(std::move(record));
     if (records_.size() < kTogether && bytes_ < kTogetherBytes) return {};
@@ -58,7 +65,7 @@ class Importer {
     for (const Record& record : records_) {
       const auto [entry, is_new] = put_of.emplace(record.key, puts.size());
       if (is_new) puts.emplace_back();
-      if (is_new || !only_missing_) puts[entry->second] = record.put();
+      if (is_new || !only_missing_) puts[entry->second] = put_until_deadline(record);
     }
     const auto results =
         only_missing_ ? put_missing(std::move(puts)) : put_unless_leased(client_, puts, patience_);
@@ -94,6 +101,8 @@ class Importer {
   std::uint64_t repeated() const { return repeated_; }
   /// The keys that were skipped because they exist.
   std::uint64_t existing() const { return existing_; }
+  /// The records that were skipped because they are past their deadline.
+  std::uint64_t expired() const { return expired_; }
   /// The skipped records whose value is not the cluster's.
   const KeyGroup& differing() const { return differing_; }
   /// The keys that were skipped because they have a lease.
@@ -104,6 +113,13 @@ class Importer {
  private:
   static constexpr std::size_t kTogether = 1000;
   static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
+
+  /// A record that has reached its deadline by now expires at once.
+  static Operation put_until_deadline(const Record& record) {
+    Operation put = record.put();
+    if (put.ttl.ms != 0) put.ttl.ms -= std::min(record.age_ms(unix_time_ms()), put.ttl.ms - 1);
+    return put;
+  }
 
   std::vector<std::optional<OperationResult>> put_missing(std::vector<Operation> puts) {
     for (Operation& put : puts) put.condition = {Condition::Kind::missing};
@@ -134,6 +150,7 @@ class Importer {
   std::uint64_t done_ = 0;
   std::uint64_t repeated_ = 0;
   std::uint64_t existing_ = 0;
+  std::uint64_t expired_ = 0;
   KeyGroup differing_;
   KeyGroup leased_;
   KeyGroup leased_in_source_;
@@ -171,7 +188,7 @@ int report_stopped(Error error, std::uint64_t stored, bool only_missing, bool js
 
 int report_imported(const Importer& importer, bool may_be_empty, bool json) {
   const std::uint64_t leased = importer.leased().count + importer.leased_in_source().count;
-  if (!may_be_empty && importer.done() + importer.existing() + leased == 0)
+  if (!may_be_empty && importer.done() + importer.existing() + importer.expired() + leased == 0)
     warn("the input has no records; check the program that wrote it");
   Json result = {{"imported", importer.done()}};
   std::string text = "imported " + std::to_string(importer.done()) + " records";
@@ -189,7 +206,8 @@ int report_imported(const Importer& importer, bool may_be_empty, bool json) {
     text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
   }
   if (leased > 0) result["leased"] = leased;
-  return print_answer(json, result, text);
+  if (importer.expired() > 0) result["expired"] = importer.expired();
+  return print_answer(json, result, text + describe_expired(importer.expired()));
 }
 
 class ImportCommand final : public Command {
@@ -202,7 +220,8 @@ class ImportCommand final : public Command {
             "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
             "binary data). CSV input needs a header with key and value. Both accept content_type, and "
             "ttl or ttl_ms. The input may be compressed with gzip. If a key is repeated, its last record "
-            "is stored. Keys that have a lease, in the input or in the cluster, are skipped.\n\nA file is "
+            "is stored. Keys that have a lease, in the input or in the cluster, are skipped. A key from an "
+            "export or an undo file keeps its deadline, and is skipped if that has passed.\n\nA file is "
             "checked before anything is stored, but a pipe is stored as it is read. After an error, fix "
             "the input and import all of it again.\n\nAn empty cluster first raises its epochs, so that "
             "it repeats no ETag of a cluster that it replaces.",
@@ -231,9 +250,11 @@ class ImportCommand final : public Command {
                  "Encoding of text without a byte-order mark, such as windows-1252 (default: UTF-8)");
     usage.flag("--if-missing", source_.only_missing,
                "Skip keys that exist; of a repeated key, store the first record");
+    usage.flag("--resume-ttls", source_.resumes_ttls,
+               "Give each key the TTL that it had left at the export. Expired keys become valid again");
     Allowances& allows = source_.allows;
     usage.flag("--ignore-unknown-fields", allows.unknown_fields, "Drop JSON fields that cannot be stored");
-    usage.flag("--allow-partial", allows.partial_export, "Accept an etcd export that lacks some of its keys");
+    usage.flag("--allow-partial", allows.partial_export, "Accept an export that has failed, or lacks keys");
     usage.flag("--allow-empty-values", allows.no_values, "Accept an etcd export that has no values");
     usage.flag("--include-leased", allows.leased_records,
                "Store records that had a lease in their source, without the lease");

@@ -8,6 +8,7 @@
 #include "gateway/cli/data/record_sink.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/limits.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -33,17 +34,24 @@ class JsonConverter {
     if (records_++ > 0 && *format != previous_)
       return sink_.error("only some records appear to be base64; specify --format json, consul or etcd");
     previous_ = *format;
+    const bool is_own = *format == Format::json && has_own_version(object);
     const bool is_leased = *format == Format::etcd     ? from_etcd(object)
                            : *format == Format::consul ? from_consul(object)
-                                                       : from_own_output(object);
+                                                       : is_own && from_own_output(object);
     auto record = convert(object);
     if (!record) return sink_.error(record.error().message);
     record->is_leased = is_leased && !sink_.allows().leased_records;
+    record->is_exported = is_own;
     // A write always gets a new version.
     if (auto used = check_unused(object, {"version", "etag"}); !used && !record->is_leased) return used;
     if (*format == Format::etcd) return etcd_.take(std::move(*record));
     if (auto complete = etcd_.finish(); !complete) return complete;
     return sink_.take(std::move(*record));
+  }
+
+  /// `note` is a restore point or an undo note. The record's TTL runs from its time.
+  static void take_time_of(const Value& note, Value& record) {
+    if (note.contains("time_ms")) record.emplace("ttl_from_ms", note["time_ms"]);
   }
 
   /// Checks the object around "kvs".
@@ -95,21 +103,27 @@ class JsonConverter {
     return Format::consul;
   }
 
-  // These three return whether the record has a lease.
-
-  /// Removes what `get`, `history`, `watch` and the HTTP API print beside a record. All of them give its
-  /// version.
-  static bool from_own_output(Value& object) {
+  /// `export`, `get`, `history`, `watch` and the HTTP API all print a record's version.
+  static bool has_own_version(const Value& object) {
     const auto has_version = [&](const char* name) {
       if (!object.contains(name) || !object[name].is_string()) return false;
       std::string text = object[name];
       std::erase(text, '"');  // of an ETag
       return parse_position(text).has_value();
     };
-    if (!has_version("version") && !has_version("etag")) return false;
-    for (const char* name : {"found", "event", "after", "point", "place", "more"}) object.erase(name);
+    return has_version("version") || has_version("etag");
+  }
+
+  // These three return whether the record has a lease.
+
+  /// Removes what those commands print beside a record.
+  static bool from_own_output(Value& object) {
     const bool has_lease = !remove(object, "lease").is_null();
-    return remove(object, "leased") == true || has_lease;
+    const bool is_leased = remove(object, "leased") == true || has_lease;
+    // A leased record has its lease's full TTL, and no deadline.
+    if (const Value point = remove(object, "point"); !is_leased) take_time_of(point, object);
+    for (const char* name : {"found", "event", "after", "place", "more"}) object.erase(name);
+    return is_leased;
   }
 
   static bool from_etcd(Value& object) {
@@ -163,10 +177,16 @@ class JsonConverter {
     if (!*key || !*value) return invalid("'key' or 'value' is missing");
     const auto ttl = take_ttl(object);
     if (!ttl) return ttl.error();
+    const Value from = remove(object, "ttl_from_ms");
     const Value type = remove(object, "content_type");
     if (!type.is_null() && !type.is_string()) return invalid("'content_type' must be a string");
-    return Record{
+    Record record{
         std::move(**key), std::move(**value), *ttl, type.is_null() ? "" : type.get<std::string>(), {}};
+    if (!from.is_null()) {
+      DKV_TRY(record.ttl_from_ms,
+              parse_ttl_from_ms(from.is_string() ? from.get<std::string>() : from.dump()));
+    }
+    return record;
   }
 
   Result<void> check_unused(const Value& object, Names expected) {
@@ -325,10 +345,17 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
     if (!value.is_object()) return fail("a record must be a JSON object");
     const bool has_kvs = value.contains("kvs") && value["kvs"].is_array();
     const bool has_undo_note = value.contains(kUndoNoteField) && value[kUndoNoteField].contains("check");
-    if (has_undo_note) value.erase(kUndoNoteField);
     if (has_undo_note && has_kvs && !has_key(value)) return true;
+    if (has_undo_note) {
+      JsonConverter::take_time_of(value[kUndoNoteField], value);
+      value.erase(kUndoNoteField);
+    }
     if (value.size() == 1 && value.value(kUndoHeaderField, Value()) == 1) {
       is_undo_header_ = true;
+    } else if (value.size() == 1 && value.contains(kFailureField) &&
+               value[kFailureField].contains("message")) {
+      const Value& message = value[kFailureField]["message"];
+      result_ = sink_.take_failure(message.is_string() ? message.get<std::string>() : message.dump());
     } else if (!levels_.empty()) {
       result_ = converter_.take(value, levels_.back().container, levels_.front().value);
     } else if (!has_key(value) && (has_kvs || JsonConverter::has_etcd_header(value))) {

@@ -50,10 +50,11 @@ std::string shared_prefix_of(const ScanOptions& range) {
 }
 
 RangeSnapshot::RangeSnapshot(Client& client, const GlobalOptions& options, ScanOptions range,
-                             std::string scratch_folder, Format format)
+                             QueueRule queues, std::string scratch_folder, Format format)
     : client_(client),
       options_(options),
       range_(std::move(range)),
+      queues_(queues),
       scratch_folder_(std::move(scratch_folder)),
       format_(std::move(format)) {
   range_.prefix = shared_prefix_of(range_);
@@ -247,7 +248,7 @@ Result<std::optional<WatchEvent>> RangeSnapshot::next_event(std::chrono::millise
 
 bool RangeSnapshot::is_change(const WatchEvent& event) const {
   const bool has_key = event.kind == WatchEvent::Kind::put || event.kind == WatchEvent::Kind::remove;
-  return has_key && is_in_range(range_, event.key);
+  return has_key && is_in_range(range_, event.key) && !queues_.spares(event.key);
 }
 
 RangeSnapshot::Entry RangeSnapshot::entry_of(WatchEvent change) {
@@ -269,6 +270,7 @@ Result<bool> RangeSnapshot::mark_leases(Entries& entries) {
   std::vector<std::string_view> keys;
   for (Entry& entry : entries) {
     if (entry.item.ttl_ms < kMinLeaseMs || entry.item.ttl_ms > kMaxLeaseMs) continue;
+    if (queues_.spares(entry.item.key)) continue;
     candidates.push_back(&entry);
     keys.emplace_back(entry.item.key);
   }
@@ -295,7 +297,8 @@ Result<void> RangeSnapshot::encode(const Entries& entries, const backup::Scratch
   std::string stored;
   for (const Entry& entry : entries) {
     stored.assign(1, static_cast<char>(entry.state));
-    if (entry.state == State::present) format_(stored, entry.item);
+    if (entry.state == State::present && !queues_.spares(entry.item.key))
+      format_(stored, entry.item, entry.read_ms);
     if (auto visited = visit(entry.item.key, stored); !visited) return visited;
   }
   return {};

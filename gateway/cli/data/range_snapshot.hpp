@@ -14,9 +14,11 @@
 
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/client/watch.hpp"
 #include "gateway/recovery/backup/scratch.hpp"
+#include "gateway/text/queue_keys.hpp"
 
 namespace dkv::cli {
 
@@ -25,12 +27,13 @@ std::string shared_prefix_of(const ScanOptions& range);
 
 class RangeSnapshot {
  public:
-  /// Appends the output for a record.
-  using Format = std::function<void(std::string& out, const rpc::ScanItem&)>;
+  /// Appends the output for a record, which arrived at the Unix time `read_ms`.
+  using Format = std::function<void(std::string& out, const rpc::ScanItem&, std::uint64_t read_ms)>;
 
-  /// `client` and `options` must outlive it. An empty `scratch_folder` selects the default.
-  RangeSnapshot(Client& client, const GlobalOptions& options, ScanOptions range, std::string scratch_folder,
-                Format format);
+  /// `client` and `options` must outlive it. An empty `scratch_folder` selects the default. The keys that
+  /// `queues` spares are visited too, but may be of any moment, so that a busy queue is no obstacle.
+  RangeSnapshot(Client& client, const GlobalOptions& options, ScanOptions range, QueueRule queues,
+                std::string scratch_folder, Format format);
 
   /// Call it once. Errors: aborted if it has found no moment, with the reason; disk_full if a large range
   /// changes and has no temporary space; those of a scan.
@@ -44,6 +47,7 @@ class RangeSnapshot {
   struct Entry {
     rpc::ScanItem item;
     State state = State::present;
+    std::uint64_t read_ms = unix_time_ms();
   };
   using Entries = std::vector<Entry>;
 
@@ -67,6 +71,7 @@ class RangeSnapshot {
   Client& client_;
   const GlobalOptions& options_;
   ScanOptions range_;
+  QueueRule queues_;
   std::string scratch_folder_;
   Format format_;
   std::chrono::milliseconds patience_ = options_.timeout.value_or(kDefaultTimeout);

@@ -74,11 +74,19 @@ void append_json_line(std::string& out, const rpc::ScanItem& item, bool keys_onl
   out += "}\n";
 }
 
-void append_packed(std::string& out, const rpc::ScanItem& item) {
+void append_export_line(std::string& out, const rpc::ScanItem& item, std::uint64_t ttl_from_ms) {
+  append_json_line(out, item, /*keys_only=*/false);
+  if (item.ttl_ms != 0) out.insert(out.rfind('}'), R"(,"ttl_from_ms":)" + std::to_string(ttl_from_ms));
+}
+
+void append_packed(std::string& out, const rpc::ScanItem& item, std::uint64_t ttl_from_ms) {
+  const bool is_timed = item.ttl_ms != 0;
+  const bool is_typed = is_timed || !item.content_type.empty();
   Packer packer(out);
-  packer.array(kPackedFields + (item.content_type.empty() ? 0 : 1)).bytes(item.key).bytes(item.value);
+  packer.array(kPackedFields + (is_typed ? 1 : 0) + (is_timed ? 1 : 0)).bytes(item.key).bytes(item.value);
   packer.uint(item.version.epoch.value).uint(item.version.seq.value).uint(item.ttl_ms);
-  if (!item.content_type.empty()) packer.text(item.content_type);
+  if (is_typed) packer.text(item.content_type);
+  if (is_timed) packer.uint(ttl_from_ms);
 }
 
 }  // namespace dkv::cli

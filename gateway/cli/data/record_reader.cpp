@@ -47,8 +47,9 @@ Result<void> read_source(const Source& source, const TakeRecord& take, RecordSin
   TextInput text(source.file);
   RecordSink sink(text, take, source, pass);
   const auto foreign = describe_foreign_format(text.beginning());
-  // A record in msgpack is an array of five or six. No text begins like that.
-  const bool looks_packed = text.beginning().starts_with('\x95') || text.beginning().starts_with('\x96');
+  // A record in msgpack is an array of five to seven. No text begins like that.
+  const bool looks_packed = text.beginning().find_first_of("\x95\x96\x97") == 0 ||
+                            text.beginning().starts_with(kPackedFailureStart);
   const bool is_packed =
       source.format == Format::msgpack || (source.format == Format::detect && looks_packed);
   if (!is_packed) {

@@ -26,6 +26,7 @@ class RecordSink {
       : text_(text),
         take_(take),
         allows_(source.allows),
+        resumes_ttls_(source.resumes_ttls),
         pass_(pass),
         kept_record_(source.only_missing ? "first" : "last") {}
 
@@ -37,6 +38,8 @@ class RecordSink {
   Result<void> take(Record record);
   /// Like take(), but passes the record on only with the next one that is taken. The caller bounds held().
   Result<void> hold(Record record);
+  /// For the record that ends a failed export. Errors: bad_request, unless a partial export is allowed.
+  Result<void> take_failure(std::string_view message);
   std::size_t held() const { return held_.size(); }
   /// How many records were taken or held.
   std::uint64_t count() const { return count_; }
@@ -48,11 +51,14 @@ class RecordSink {
 
  private:
   std::string place();
+  Result<void> check_ttl(const Record& record) const;
   bool is_repeated(const std::string& key);
+  bool has_seen(const std::string& key) const;
 
   TextInput& text_;
   const TakeRecord& take_;
   const Allowances allows_;
+  const bool resumes_ttls_;
   const Pass pass_;
   std::string kept_record_;  // of a repeated key
   Numbering numbering_ = Numbering::lines;
@@ -83,5 +89,7 @@ std::string quoted_name(std::string_view name);
 
 /// The value of a `ttl_ms` field. Data tools write whole numbers as 30000.0 or 3e4 too. Errors: bad_request.
 Result<Ttl> parse_ttl_ms(std::string_view text);
+/// Likewise, that of a `ttl_from_ms` field.
+Result<std::uint64_t> parse_ttl_from_ms(std::string_view text);
 
 }  // namespace dkv::cli

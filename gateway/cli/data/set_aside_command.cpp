@@ -10,6 +10,7 @@
 #include "actors/runtime/time.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/data/export_failure.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/wall_clock.hpp"
@@ -40,7 +41,16 @@ class ExportSetAsideCommand final : public Command {
     usage.flag("--deleted", lists_deleted_, "Print the keys that were deleted instead");
   }
 
+  void on_usage_error() override { write_failure_record({Errc::bad_request, "usage error"}, Format::json); }
+
   Result<int> run(const GlobalOptions& /*options*/) override {
+    write_failure_record_on_signals(Format::json);
+    const auto code = print_file();
+    return code ? *code : report_failed_export(code.error(), Format::json, /*json=*/false);
+  }
+
+ private:
+  Result<int> print_file() {
     std::error_code code;
     const std::filesystem::path path = std::filesystem::absolute(path_, code);
     if (std::filesystem::is_directory(path, code))
@@ -61,11 +71,12 @@ class ExportSetAsideCommand final : public Command {
     if (deleted_ > 0 && !lists_deleted_)
       warn("deleted keys are not exported: " + std::to_string(deleted_) + ". To list them, add --deleted");
     if (indexed && printed) return kOk;
-    warn(path_ + ": " + (indexed ? printed : indexed).error().message);
+    const Error damage{Errc::corrupt, path_ + ": " + (indexed ? printed : indexed).error().message};
+    warn(damage.message);
+    write_failure_record(damage, Format::json);
     return kProblems;
   }
 
- private:
   void index(const Event& event, Position version) {
     const bool is_attribute = event.type == EventType::put && backup::RecordMap::is_attribute(event.key);
     const bool has_expired = event.type == EventType::remove && event.expires_ms == kExpired;
@@ -82,7 +93,9 @@ class ExportSetAsideCommand final : public Command {
     if (is_deleted != lists_deleted_) return {};
     const auto print_record = [&](const backup::RestoredRecord& record) {
       std::string line;
-      if (const auto item = exported_item(record, leased_)) append_json_line(line, *item, is_deleted);
+      if (const auto item = exported_item(record, leased_))
+        is_deleted ? append_json_line(line, *item, /*keys_only=*/true)
+                   : append_export_line(line, *item, now_ms_);
       std::fputs(escape_json_controls(line).c_str(), stdout);
       return Result<void>();
     };

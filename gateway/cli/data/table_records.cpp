@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <fmt/core.h>
 #include <vector>
 
 #include "gateway/cli/data/record_sink.hpp"
@@ -34,8 +35,8 @@ class TableReader {
  private:
   using Row = std::vector<std::string>;
   static constexpr int kEnd = TextInput::traits_type::eof();
-  static constexpr std::array<std::string_view, 5> kColumns = {"key", "value", "ttl", "ttl_ms",
-                                                               "content_type"};
+  static constexpr std::array<std::string_view, 6> kColumns = {"key",    "value",       "ttl",
+                                                               "ttl_ms", "ttl_from_ms", "content_type"};
   static constexpr std::size_t kMaxOtherBytes = std::size_t{1} << 20;  // of a row, beside its largest cell
   static constexpr std::size_t kMaxColumns = 16'384;                   // as in Excel
   static constexpr const char* kJoinedHint =
@@ -146,6 +147,7 @@ class TableReader {
     Record record;
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string& name = names_[i];
+      if (auto clear = check_signs(row[i]); !clear) return clear;
       if (format_ == Format::escaped_tsv) {
         if (has_ambiguous_tsv_escape(row[i])) return sink_.error(kAmbiguousEscape);
         auto cell = unescape_tsv_cell(row[i]);
@@ -160,6 +162,10 @@ class TableReader {
         record.value = std::move(row[i]);
       } else if (name == "content_type") {
         record.content_type = trim(row[i]);
+      } else if (name == "ttl_from_ms" && !is_blank(row[i])) {
+        const auto from = parse_ttl_from_ms(trim(row[i]));
+        if (!from) return sink_.error(from.error().message);
+        record.ttl_from_ms = *from;
       } else if (!is_blank(row[i])) {
         if (name.empty())
           return sink_.error("column " + std::to_string(i + 1) + " has no name in the header");
@@ -170,6 +176,18 @@ class TableReader {
     }
     if (trim(record.key) != record.key) sink_.warn("a key begins or ends with a space, which is kept");
     return sink_.take(std::move(record));
+  }
+
+  Result<void> check_signs(const std::string& cell) {
+    for (const auto& [ascii, sign] : text_.ambiguous_signs()) {
+      if (cell.contains(sign))
+        return sink_.error(
+            fmt::format("the encoding reads {0} as {1}, and the cell may mean either. For {0}, choose an "
+                        "encoding that has "
+                        "it, such as --encoding CP932 for Shift JIS. For {1}, convert the input with iconv",
+                        ascii, sign));
+    }
+    return {};
   }
 
   Result<Row> next_row() {
@@ -224,7 +242,6 @@ class TableReader {
     if (separator_ != '\t')
       return cell == kTsvNull ? "\\N may mean NULL: omit or fill such cells. --format csv stores it unchanged"
                               : "";
-    const std::string& sign = text_.false_backslash();
     std::string doubt;
     if (cell.starts_with("$'") && cell.ends_with('\'')) {
       doubt = "$'...' may be the quoting of `distrikv scan`: to copy records exactly, use `distrikv export`";
@@ -232,8 +249,6 @@ class TableReader {
       doubt =
           "a backslash may begin an escape, as from PostgreSQL's COPY or jq's @tsv: --format escaped-tsv "
           "decodes it";
-    } else if (!sign.empty() && cell.find(sign) != cell.npos) {
-      doubt = sign + " may be a backslash that begins an escape: --format escaped-tsv decodes it";
     } else {
       return doubt;
     }

@@ -70,6 +70,12 @@ Result<void> TextInput::decode(const std::string& encoding) {
   is_utf8_ = decoded_character(opened, std::string(kByteOrderMark)) == kByteOrderMark;  // it has many names
   allows_nul_ = is_utf8_ && !encoding.empty();
   if (auto sign = decoded_character(opened, "\\"); sign.size() > 1) false_backslash_ = std::move(sign);
+  // Japanese and Korean systems only display these. Another national letter in that place is meant as such.
+  if (false_backslash_ != "¥" && false_backslash_ != "₩") return {};
+  for (const char ascii : {'\\', '~'}) {
+    if (auto sign = decoded_character(opened, {ascii}); sign.size() > 1)
+      ambiguous_signs_[ascii] = std::move(sign);
+  }
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <iconv.h>
+#include <map>
 #include <optional>
 #include <span>
 #include <streambuf>
@@ -36,6 +37,9 @@ class TextInput : public std::streambuf {
   std::string_view other_encoding() const { return is_utf8_ ? std::string_view() : encoding_; }
   /// What the byte of a backslash was decoded to, such as the yen sign in Shift JIS. Empty in most encodings.
   const std::string& false_backslash() const { return false_backslash_; }
+  /// The signs that the encoding has in place of ASCII characters, although its files use those bytes for
+  /// both.
+  const std::map<char, std::string>& ambiguous_signs() const { return ambiguous_signs_; }
   /// For a file that a crash may have cut anywhere, or padded with NULs: drops an incomplete character at its
   /// end, and accepts NUL.
   void allow_cut_character() { allows_cut_character_ = allows_nul_ = true; }
@@ -70,6 +74,7 @@ class TextInput : public std::streambuf {
   iconv_t converter_ = nullptr;
   std::string encoding_;
   std::string false_backslash_;
+  std::map<char, std::string> ambiguous_signs_;
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
   char before_raw_ = ' ';  // the last byte that was decoded

@@ -56,7 +56,10 @@ Result<std::string> unconfirmed_line(Store& store, const RecordView& record, std
   set_bytes(line, "key", record.key);
   set_bytes(line, "value", record.value);
   if (*type && is_type_of((*type)->version, record.version)) set_bytes(line, "content_type", (*type)->value);
-  if (record.expires_ms != 0) line["ttl_ms"] = record.expires_ms - now_ms;
+  if (record.expires_ms != 0) {
+    line["ttl_ms"] = record.expires_ms - now_ms;
+    line["ttl_from_ms"] = now_ms;
+  }
   return line.dump() + "\n";
 }
 
