@@ -94,6 +94,15 @@ class OneServer(RedisTest):
         self.assertAlmostEqual(self.client.get_record("visits").ttl_ms, HOUR_MS, delta=HOUR_MS / 10)
         self.assertFalse(self.client.get_record("empty").ttl_ms)
 
+    def test_a_ttl_runs_while_its_key_is_in_a_file(self) -> None:
+        server = self.redis()
+        server.client.set("far", "1", px=57 * 365 * 24 * HOUR_MS)
+        server.client.set("token", "1", px=HOUR_MS)
+        records = json.loads(start_export(server.url, python=[self.python]).communicate()[0])
+        older = [record | {"ttl_from_ms": record["ttl_from_ms"] - 2 * HOUR_MS} for record in records]
+        self.assertEqual(self.succeeds(self.nodes.cli("import", text=json.dumps(older))), "imported 1 records; skipped 1 keys that had expired\n")
+        self.assertEqual(self.stored(), {b"far": b"1"})
+
     def test_a_value_and_its_ttl_are_of_one_moment(self) -> None:
         server, stop = self.redis(), threading.Event()
         keys = [f"key:{number}" for number in range(20)]
