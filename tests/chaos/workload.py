@@ -259,7 +259,7 @@ class Worker:
         self.expect_export(b"fixed/", FIXED, self.fixed_at)
 
     def copy(self) -> None:
-        """A TTL stands still between export and import."""
+        """A deadline may move by the time that its record is in transit."""
         source, target, began = b"fixed/5/0", b"copy/%s/" % self.unique(), time.monotonic()
         self.client.load(self.client.export(source).replace(source, target))
         expected = {key.replace(source, target): value for key, value in FIXED.items() if key.startswith(source)}

@@ -71,7 +71,7 @@ class Export(SystemTest):
             return [done] if done.returncode else []
         [done] = eventually(attempt, "an export is refused")
         self.assertRegex(done.stderr, ADVICE)
-        self.assertEqual(done.stdout, "")
+        self.assertRegex(json.loads(done.stdout)["error"]["message"], ADVICE)
         return done
 
     def test_a_reader_gets_one_moment_of_a_small_prefix_or_a_tag(self) -> None:
@@ -93,7 +93,7 @@ class Export(SystemTest):
         self.client.put("bank/typed", "{}", content_type="a/b")
         lease = self.nodes.http("a", "POST", "/v1/leases?ttl=1h").body.decode()
         self.succeeds(self.nodes.cli("set", "bank/quiet/leased", "held", "--lease", lease))
-        with self.transfers(self.open_accounts("other/", 200)):
+        with self.transfers(self.open_accounts("other/", 200) + self.open_accounts("bank/{jobs}.queue/", 200)):
             self.assert_balanced(self.export("bank/quiet/"), keys)
             done, live = self.export("bank/"), self.export("bank/", "--live")
         self.assertTrue(self.succeeds(done) == self.succeeds(live))

@@ -237,7 +237,7 @@ class QueueApi(SystemTest):
         for operation in ({"op": "add_job", "value": ""}, {"op": "add_job", "queue": "q"}, {"op": "add_job", "queue": "q", "value": "", "ttl": "1h"},
                           {"op": "finish_job"}, {"op": "finish_job", "receipt": "x"}, {"op": "put", "key": "k", "value": "", "delay": "1s"}):
             self.batch(400, operation)
-        self.assertEqual(self.keys("{q}"), [])
+        self.assertEqual(self.keys("{q}.queue/"), [])
 
     def check_a_full_quota(self):
         self.add("full/q", b"x" * 1000)

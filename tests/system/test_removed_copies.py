@@ -148,7 +148,7 @@ class Export(CopiesTest):
         self.command(cluster, "shard weigh s1 3")
 
         def parsed(lines: str) -> list[dict[str, object]]:
-            records = [record | {"ttl_ms": "ttl_ms" in record} for record in map(json.loads, lines.splitlines())]
+            records = [record | {name: name in record for name in ("ttl_ms", "ttl_from_ms")} for record in map(json.loads, lines.splitlines())]
             return sorted(records, key=lambda record: str(record["key"]))
 
         expected = parsed(self.succeeds(cluster.cli("export")))
@@ -171,10 +171,12 @@ class Export(CopiesTest):
         exported = cluster.cli("export", "--data", str(cluster.data("a")))
         self.assertEqual(exported.returncode, 1)
         self.assertIn("records are missing", exported.stderr)
-        self.assertEqual(records_in(exported.stdout), {key: value for key, value in LOST.items() if key != "lost-077"})
+        *intact, last = exported.stdout.splitlines()
+        self.assertEqual(records_in("\n".join(intact)), {key: value for key, value in LOST.items() if key != "lost-077"})
+        self.assertEqual(json.loads(last)["error"]["code"], "corrupt")
         for folder in cluster.folder, cluster.folder / "missing", cluster.topology_file:
             refused = cluster.cli("export", "--data", str(folder))
-            self.assertEqual((refused.returncode, refused.stdout), (2, ""), refused.stderr)
+            self.assertEqual((refused.returncode, json.loads(refused.stdout).keys()), (2, {"error"}), refused.stderr)
 
 
 class DeletedFiles(CopiesTest):

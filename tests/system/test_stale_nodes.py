@@ -157,10 +157,11 @@ class StaleNodes(SystemTest):
         exported = self.export_set_aside(cluster, file)
         self.assertIn("skipped 1 keys that belong to a lease: leader", exported.stderr)
         self.assertEqual(self.records(exported), {key: value for key, value in KEYS.items() if key != "key-0"} | {"key-1": "last"})
-        self.assertRegex(exported.stdout, r'"last".*"ttl_ms":\d+,"content_type":"text/csv"')
+        self.assertRegex(exported.stdout, r'"last".*"ttl_ms":\d+,"content_type":"text/csv","ttl_from_ms":\d+')
         self.assertEqual(self.records(self.export_set_aside(cluster, file, "--deleted")), {"key-0": None, "fence": None})
         file.write_bytes(file.read_bytes()[:-1])
-        self.assertEqual(self.export_set_aside(cluster, file).returncode, 1)
+        damaged = self.export_set_aside(cluster, file)
+        self.assertEqual((damaged.returncode, cluster.cli("import", text=damaged.stdout).returncode), (1, 2))
 
     def test_a_clone_waits_for_new_hosts_and_keeps_them_without_the_option(self):
         original = self.listed()

@@ -111,7 +111,8 @@ class Reads(UndoTest):
                 for question, answer in zip(questions, answers):
                     done = self.read(*question)
                     self.assertIn(done.returncode, (0, 2, 3))
-                    self.assertTrue(answer.startswith(done.stdout) if done.returncode else answer == done.stdout, done)
+                    records = done.stdout.partition('{"error":')[0]
+                    self.assertTrue(answer.startswith(records) if done.returncode else answer == done.stdout, done)
                 self.fails(done, 3, file.name)
             file.write_bytes(intact)
 

@@ -21,7 +21,7 @@ class UndoCommandTest(RestoreTest):
     def records(self):
         """Values, content types, and TTLs in hours."""
         lines = map(json.loads, self.succeeds(self.nodes.cli("export")).splitlines())
-        return [one | {"version": "", "ttl_ms": round(one.get("ttl_ms", 0) / 3_600_000)} for one in lines]
+        return [one | {"version": "", "ttl_from_ms": 0, "ttl_ms": round(one.get("ttl_ms", 0) / 3_600_000)} for one in lines]
 
     def roll_back(self, **options):
         """Makes a mistake of each kind, and rolls it back. Returns the records before the rollback."""

@@ -223,8 +223,16 @@ class ImportTest(OneNodeTest):
             self.assertRegex(self.refused(text, *options, "--encoding", "shift_jis"), "¥.*--encoding CP932")
             self.assertEqual(self.taken(text, *options, "--encoding", "CP932"), {"a": "表\n"})
         self.assertIn("--encoding CP932", self.refused(lines.replace(b"\\n", b"\\100"), "--encoding", "shift_jis"))
-        self.assertIn("escaped-tsv", self.refused(table, "--encoding", "shift_jis"))
-        self.assertEqual(self.taken(table, "--encoding", "shift_jis", "--format", "tsv"), {"a": "表¥n"})
+
+    def test_a_table_is_refused_only_for_a_sign_that_may_be_ascii(self):
+        for cell, (form, separator) in itertools.product(("~ada", "C:\\表"), (([], ","), ([], "\t"), (["--format", "tsv"], "\t"))):
+            table = f"key,value\na,表\nb,{cell}\n".replace(",", separator).encode("cp932")
+            self.assertRegex(self.refused(table, *form, "--encoding", "SHIFT_JIS"), "line 3: .*--encoding CP932")
+            self.assertEqual(self.taken(table, *form, "--encoding", "CP932"), {"a": "表", "b": cell})
+        self.assertIn("‾", self.refused(b'key,value\n"~ada",1\n', "--encoding", "SHIFT_JISX0213"))
+        self.assertIn("₩", self.refused(b"key,value\na,C:\\\n", "--encoding", "JOHAB"))
+        self.assertEqual(self.taken("key,value\n表,ソ￥\n".encode("cp932"), "--encoding", "SHIFT_JIS"), {"表": "ソ￥"})
+        self.assertEqual(self.taken(b"key,value\na,\\l\n", "--encoding", "ISO646-DE"), {"a": "Öl"})
 
     def test_a_repeated_key_is_reported_and_counted_once(self):
         finished = self.distrikv("import", text=b"key,value\na,1\nb,2\na,3\n")
