@@ -11,13 +11,13 @@ type DeadJob struct {
 	ID          string
 	Value       []byte
 	ContentType string
-	// Error says why. It, Tries and DiedAt are zero if a node of release 0.8.0 has set the job aside.
+	// Error says why. It, Tries and DiedAt are zero for a job that release 0.8.0 has set aside.
 	Error  string
 	Tries  int
 	DiedAt time.Time
 }
 
-// EachDead calls fn for each dead job, page by page. It stops at the first error of fn, and returns it.
+// EachDead calls fn once for each job that was dead at the start, page by page. It stops at the first error of fn, and returns it.
 func (q *Queue) EachDead(ctx context.Context, fn func(DeadJob) error) error {
 	return q.eachJob(ctx, q.deadRequest(http.MethodGet, harmless), func(item *listedJobJSON, entry Entry) error {
 		job := DeadJob{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Error: item.Error, Tries: item.Tries}

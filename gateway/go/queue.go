@@ -181,7 +181,7 @@ func (c *Client) checkingRoute(read func(*reply) error) func(*reply) error {
 		if refusing[answer.node] = true; !c.hasQueues.Load() && c.nodes.areAllAmong(refusing) {
 			code = ErrBadRequest
 		}
-		return newError(code, "%v does not serve job queues: a proxy blocks their routes, or it runs an older release", answer.node.url)
+		return newError(code, "%v does not serve job queues: a proxy may block their routes", answer.node.url)
 	}
 }
 

@@ -100,10 +100,6 @@ func (c *Client) limitsConnections() bool {
 }
 
 func (c *Client) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswer, err error) {
-	if refusal := r.reportedError(); r.StatusCode == http.StatusBadRequest && refusal.Code != "" {
-		return answer, newError(ErrBadRequest, "%v has refused a worker's take. If it runs 0.8.0, upgrade all nodes first. It says: %s",
-			r.node.url, refusal.Message)
-	}
 	if r.StatusCode != http.StatusOK {
 		return answer, r.failure()
 	}

@@ -1,7 +1,6 @@
 // The request of a worker: it finishes some jobs and takes others, in one commit.
 import { jsonIn } from "../bytes.js";
 import { Call, type CallOptions } from "../call.js";
-import { BadRequest } from "../errors.js";
 import type { HttpRequest } from "../nodes.js";
 import { slotOf } from "../slots.js";
 import { durationText } from "../time.js";
@@ -47,7 +46,7 @@ export class Exchange {
     };
     // A finish is urgent, or it would queue behind the calls of handlers.
     const call = new Call(nodes, "harmless", { signal, onFailure, isUrgent: done.length > 0 }, done.length > 0 ? undefined : { ms: waitMs });
-    const reply = await askQueueRoute(nodes, call, request).catch(explainOldNode);
+    const reply = await askQueueRoute(nodes, call, request);
     // The values follow the line of JSON.
     const { body } = reply;
     let at = body.indexOf("\n".charCodeAt(0)) + 1;
@@ -56,9 +55,4 @@ export class Exchange {
     for (const json of jobs) if (json.content_type === UNTYPED) json.content_type = undefined; // as from take()
     return { finished, jobs: jobs.map((json) => new Job(this.taker, json, body.slice(at, (at += json.size)))) };
   }
-}
-
-function explainOldNode(error: unknown): never {
-  if (!(error instanceof BadRequest && error.message.includes("unknown parameter"))) throw error;
-  throw new BadRequest("a node is too old for this worker: upgrade all nodes to 0.9.0 or newer first", { cause: error });
 }

@@ -38,7 +38,7 @@ export interface ListedJob extends StoredJob {
   readonly holdLeftMs: number | undefined;
 }
 
-/** A job that a node of release 0.8.0 has set aside lacks these fields. */
+/** A job that release 0.8.0 has set aside lacks these fields. */
 export interface DeadJob extends StoredJob {
   readonly error: string | undefined;
   readonly tries: number | undefined;

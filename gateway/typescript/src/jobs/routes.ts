@@ -27,7 +27,7 @@ export async function askQueueRoute(nodes: Nodes, call: Call, request: HttpReque
     if (isMissing(reply)) return reply;
     if (reply.response.status !== 404) return reply.expect(200, 204);
     const route = request.path.split("/", 3).join("/");
-    const message = `${reply.attempt.node} does not serve job queues at ${route}: a proxy blocks that route, or the node needs an upgrade`;
+    const message = `${reply.attempt.node} does not serve job queues at ${route}: a proxy may block that route`;
     refusing.add(reply.attempt.node);
     throw !nodes.hasQueues && call.route?.urls.every((url) => refusing.has(url)) ? new BadRequest(message) : new Unavailable(message);
   });

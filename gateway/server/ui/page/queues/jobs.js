@@ -24,7 +24,7 @@ function excerpt(bytes, wholeSize = bytes.length) {
 const timeText = (unixMs) => (unixMs === undefined ? "–" : new Date(unixMs).toLocaleString());
 
 /**
- * A node of 0.8.0 records neither a job's worker nor its death.
+ * A worker may give no name, and a job that 0.8.0 has set aside has no record of its death.
  * @param {ListedJob} job @param {JobState} state
  * @returns {Record<string, import("../dom.js").Child>}
  */
