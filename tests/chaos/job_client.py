@@ -1,6 +1,6 @@
-"""A process that adds jobs or works on them: job_client.py producer|worker|python QUEUE NAME current|released
+"""A process that adds jobs or works on them: job_client.py producer|worker|python QUEUE NAME
 
-The last kind is the Python client's worker loop, and the others use plain HTTP. With `released`, it uses only what 0.8.0 has.
+The last kind is the Python client's worker loop, and the others use plain HTTP.
 The process reports each request on its standard output, as two lines of JSON, and waits for a line after each:
 
     [fields of each Call]                the answer is the addresses of the nodes, in random order
@@ -100,7 +100,7 @@ def slow_steps(choice: random.Random) -> int:
     return choice.choices([0, 1, 4], [30, 2, 1])[0]
 
 
-def run_job(held: Fields, receipt: str, choice: random.Random, is_current: bool) -> bool:
+def run_job(held: Fields, receipt: str, choice: random.Random) -> bool:
     """Returns whether to finish the job. It uses its receipt even after that has ended."""
     for _ in range(slow_steps(choice)):
         time.sleep(SLOW_STEP_S)
@@ -108,17 +108,17 @@ def run_job(held: Fields, receipt: str, choice: random.Random, is_current: bool)
     is_poison = held["job"].endswith(POISON)
     if not is_poison and choice.random() > 0.25:
         return True
-    kind, delay = choice.choices(ENDINGS, [2, 2, 1])[0] if is_current else "give back", choice.choice(["0s", "300ms"])
+    kind, delay = choice.choices(ENDINGS, [2, 2, 1])[0], choice.choice(["0s", "300ms"])
     query = {"give back": f"delay={delay}", "snooze": f"snooze={delay}", "set aside": "dead=true"}[kind]
     text = f"{OWN_ERROR}{held['claim']}: café" if kind == "set aside" else ""
     return bool(send({"kind": kind, "text": text, **held}, "POST", f"/v1/receipts/{receipt}?{query}", text.encode())) and not is_poison
 
 
-def work_once(queue: str, choice: random.Random, is_current: bool) -> None:
+def work_once(queue: str, choice: random.Random) -> None:
     taken = send({"kind": "take"}, "POST", f"/v1/take/{queue}?wait={WAIT_S}s&hold={HOLD_S}s&tries={TRIES}")
     if taken and taken.status == 200:
         receipt = taken.headers["X-Receipt"]
-        if run_job(held := held_of(taken.body.decode(), int(taken.headers["X-Try"]), receipt), receipt, choice, is_current):
+        if run_job(held := held_of(taken.body.decode(), int(taken.headers["X-Try"]), receipt), receipt, choice):
             finish(held, receipt, choice)
 
 
@@ -192,17 +192,17 @@ def work_with_python(queue: str, choice: random.Random) -> None:
             time.sleep(WAIT_S)
 
 
-def main(role: str, queue: str, name: str, features: str) -> None:
-    choice, is_current = random.Random(name), features == "current"
+def main(role: str, queue: str, name: str) -> None:
+    choice = random.Random(name)
     if role == "python":
         work_with_python(queue, choice)
     for number in itertools.count():
         if role == "producer":
             add(queue, f"{name}-{number}-{choice.choices(['effect', PLAIN, POISON], [11, 8, 1])[0]}", choice)
-        elif is_current and choice.random() < 0.5:
+        elif choice.random() < 0.5:
             work_in_batches(queue, choice)
         else:
-            work_once(queue, choice, is_current)
+            work_once(queue, choice)
 
 
 if __name__ == "__main__":

@@ -134,14 +134,12 @@ def certain_pauses(history: list[Call]) -> Iterator[tuple[str, float, float]]:
             yield pause.queue, pause.returned, ends
 
 
-def history_problems(history: list[Call], has_errors: bool = True) -> list[str]:
-    """Nodes of 0.8.0 store no errors."""
+def history_problems(history: list[Call]) -> list[str]:
     pauses, problems = list(certain_pauses(history)), []
     for job, calls in by_job(history).items():
         while_paused = (f"was taken while {queue} was paused" for take in calls.takes for queue, began, ended in pauses
                         if take.queue == queue and began < max(take.invoked, calls.first_add) and take.returned < ended)
-        problems += [f"{job} {problem}" for problem in (*take_problems(calls), *receipt_problems(calls), *while_paused,
-                                                        *(listing_problems(calls) if has_errors else ()))]
+        problems += [f"{job} {problem}" for problem in (*take_problems(calls), *receipt_problems(calls), *while_paused, *listing_problems(calls))]
     return problems
 
 
@@ -189,12 +187,12 @@ class StoredJobs:
                          if folder in owners and not any((owner, name) in keys for owner in owners[folder])]
 
 
-def state_problems(history: list[Call], state: State, earliest: float = math.inf, latest: float = math.inf, has_errors: bool = True) -> list[str]:
+def state_problems(history: list[Call], state: State, earliest: float = math.inf, latest: float = math.inf) -> list[str]:
     """`state` has the keys under JOBS at one moment between the two times. By default that is after all calls."""
     stored = StoredJobs(state)
     problems = stored.problems
     for job, calls in {**dict.fromkeys(stored.folders, JobCalls([])), **by_job(history)}.items():
-        errors = error_problems(calls, stored.errors[job], earliest, latest) if has_errors and job in stored.errors else ()
+        errors = error_problems(calls, stored.errors[job], earliest, latest) if job in stored.errors else ()
         problems += [f"{job} {problem}" for problem in (*presence_problems(job, calls, state, stored.folders[job], earliest, latest),
                                                         *effect_problems(job, calls, state, earliest, latest), *errors)]
     return problems

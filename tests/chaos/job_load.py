@@ -59,11 +59,10 @@ def final_state(hosts: Hosts, prefix: str) -> job_history.State:
 class JobLoad:
     """Works from its construction until finish(). job_client.py describes the processes' reports.
 
-    `old_release` returns the folder of 0.8.0 while a node runs that. Processes that start meanwhile use its client and its routes."""
+    `old_release` returns the folder of the last release while a node runs that. Processes that start meanwhile use its client."""
 
     def __init__(self, hosts: Hosts, seed: int, journal: Journal, old_release: Callable[[], pathlib.Path | None]) -> None:
         self._hosts, self._seed, self._journal, self._old_release = hosts, seed, journal, old_release
-        self._has_errors = not old_release()
         if release := old_release():
             (journal.folder / "released").mkdir()
             (journal.folder / "released/distrikv").symlink_to(release / "python-distrikv")
@@ -78,16 +77,14 @@ class JobLoad:
         self._threads = [journal.repeat(functools.partial(self._run, role, queue), RESTART_S, self._stop_of(role))
                          for queue, roles in QUEUES.items() for role in roles]
         self._operators = [JobOperator(queue, hosts, random.Random(f"{seed} {queue}"), self.history, self._record) for queue in QUEUES]
-        self._threads += [journal.repeat(lambda one=one: old_release() or one.step(), OPERATOR_REST_S, self._stop_producers)
-                          for one in self._operators]
+        self._threads += [journal.repeat(one.step, OPERATOR_REST_S, self._stop_producers) for one in self._operators]
 
     def _stop_of(self, role: str) -> threading.Event:
         return self._stop_producers if role == "producer" else self._stop_workers
 
     def _run(self, role: str, queue: str) -> None:
-        command = [sys.executable, "-B", pathlib.Path(__file__).with_name("job_client.py"), role, queue, f"{self._seed}.{next(self._numbers)}",
-                   "released" if (is_released := self._old_release()) else "current"]
-        path = f"{self._journal.folder}/released:" if is_released else ""
+        command = [sys.executable, "-B", pathlib.Path(__file__).with_name("job_client.py"), role, queue, f"{self._seed}.{next(self._numbers)}"]
+        path = f"{self._journal.folder}/released:" if self._old_release() else ""
         with open(self._journal.folder / "jobs.err", "ab") as errors:
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, bufsize=0,
                                        env=os.environ | {"PYTHONPATH": path + os.environ["PYTHONPATH"]})
@@ -157,7 +154,7 @@ class JobLoad:
 
     def _are_drained(self) -> bool:
         """A pause with an unknown outcome may arrive late."""
-        for operator in [] if self._old_release() else self._operators:
+        for operator in self._operators:
             operator.resume()
         return all(is_drained(self._choice.choice(self._hosts()), queue) for queue in QUEUES)
 
@@ -171,8 +168,7 @@ class JobLoad:
         state = final_state(self._hosts, JOBS)
         with open(self._journal.folder / "jobs.jsonl", "w", encoding="utf-8") as file:
             file.writelines(json.dumps(one) + "\n" for one in [*map(dataclasses.asdict, self.history), state])
-        for problem in (*job_history.history_problems(self.history, self._has_errors),
-                        *job_history.state_problems(self.history, state, has_errors=self._has_errors),
+        for problem in (*job_history.history_problems(self.history), *job_history.state_problems(self.history, state),
                         *([] if drained else ["the workers do not drain the queues"])):
             self._journal.violation("job queue", problem)
         self._journal.count("jobs", len({call.job for call in self.history if call.kind == "finish" and call.outcome == "ok"}))
@@ -186,4 +182,4 @@ class JobLoad:
     def restore_problems(self, records: dict[bytes, dict[str, Any]], earliest: float, latest: float) -> list[str]:
         """The cut was taken between the two times."""
         state = {key.decode(): record["value"] for key, record in records.items() if key.startswith(JOBS.encode())}
-        return job_history.state_problems(self.history, state, earliest, latest, self._has_errors)
+        return job_history.state_problems(self.history, state, earliest, latest)

@@ -7,7 +7,6 @@ import pathlib
 import random
 import signal
 import threading
-from collections.abc import Callable
 
 import job_history
 from clients import Failed, Hosts, curl
@@ -33,10 +32,10 @@ def trusted_ca() -> str:
 
 
 class JobLoops:
-    """Works from its construction until finish(). The workers need upgraded nodes, so they start once `may_start` returns True."""
+    """Works from its construction until finish()."""
 
-    def __init__(self, hosts: Hosts, seed: int, journal: Journal, may_start: Callable[[], bool]) -> None:
-        self._hosts, self._journal, self._may_start = hosts, journal, may_start
+    def __init__(self, hosts: Hosts, seed: int, journal: Journal) -> None:
+        self._hosts, self._journal = hosts, journal
         self._choice, self._numbers, self._stop = random.Random(f"{seed} loops"), itertools.count(), threading.Event()
         self._folder = journal.folder / "loops"
         self._folder.mkdir()
@@ -78,8 +77,6 @@ class JobLoops:
 
     def _disturb(self) -> None:
         """It aims at a worker that has just started a job."""
-        if not self._may_start():
-            return
         self._supervise()
         language, number = next(self._victims), next(self._signals)
         worker = self._running[language][0]
@@ -102,8 +99,6 @@ class JobLoops:
         self._stop.set()
         for thread in self._threads:
             thread.join()
-        if not self._may_start():
-            return
         for language, (worker, _) in list(self._running.items()):
             if not set(worker.hosts) >= set(self._hosts()):
                 self._end(language)

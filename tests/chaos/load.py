@@ -90,7 +90,7 @@ class Load:
     def start_jobs(self, old_release: Callable[[], pathlib.Path | None] = lambda: None) -> None:
         """`old_release` returns the folder of a release while some node runs that."""
         self.jobs = JobLoad(self.hosts, self.seed, self.journal, old_release)
-        self.loops = JobLoops(self.hosts, self.seed, self.journal, lambda: not old_release())
+        self.loops = JobLoops(self.hosts, self.seed, self.journal)
 
     def _start_interrupted(self) -> None:
         command = [sys.executable, "-B", "-X", "faulthandler", pathlib.Path(__file__).with_name("interrupted.py"), str(self.seed),

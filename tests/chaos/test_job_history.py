@@ -143,7 +143,6 @@ class Checks(unittest.TestCase):
                                       ("unknown", READY | {f"{BASE}errors/1": "17 1 old"}, "errors/1 has no job")):
             self.expect(state_problems([ADD, FIRST, call("set aside", 2, 1, outcome, text=mine)], state), words)
         self.expect(state_problems([ADD, FIRST, call("set aside", 2, 1, text=mine), call("revive", 3)], DEAD))
-        self.expect(state_problems([ADD, FIRST], bare, has_errors=False))
         for text, words in (mine, None), ("", "without an error"), (OWN_ERROR + "2", "nobody gave it"):
             self.expect(history_problems([ADD, FIRST, call("set aside", 2, 1, text=mine), call("revive", 3, text=text)]), words)
 
