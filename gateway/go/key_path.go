@@ -32,7 +32,7 @@ func fragilityOf(key string) fragility {
 
 func keyRequest(typ *opType, key string) request {
 	const route = "/v1/kv/"
-	r := request{method: typ.method, path: route + key + typ.suffix, query: "forward=true"}
+	r := request{method: typ.method, path: route + key + typ.suffix}
 	if escaped := url.PathEscape(key); escaped != key {
 		r.escapedPath = route + escaped + typ.suffix
 	}

@@ -22,12 +22,8 @@ Result<void> WatchNodes::learn(const std::string& sender, std::string_view text)
     const Description told = Description::parse(text);
     lineage = {id_of(told), told.at("version").get<std::uint64_t>()};
     lineage.site = std::stoull(told.value("site", "0"), nullptr, 16);
-    if (told.contains("keeper_folders")) {
-      for (const Description& folder : told.at("keeper_folders"))
-        lineage.keepers.push_back({NodeId{}, id_of(folder), folder.at("since").get<std::uint64_t>()});
-    } else if (lineage_) {
-      lineage.keepers = lineage_->keepers;  // older releases report only the id
-    }
+    for (const Description& folder : told.at("keeper_folders"))
+      lineage.keepers.push_back({NodeId{}, id_of(folder), folder.at("since").get<std::uint64_t>()});
     for (const Description& node : told.at("nodes")) nodes.push_back(node.at("http").get<std::string>());
   } catch (const std::exception&) {
     return Error{Errc::unavailable, sender + " did not report its topology"};

@@ -39,7 +39,7 @@ export function batchRequest(nodes: Pick<Nodes, "ack">, operations: readonly Ope
 export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: string): HttpRequest {
   const headers = { "Content-Type": fields.content_type && toBinary(fields.content_type), "If-Match": fields.if_match,
     "If-None-Match": fields.if_none_match, "Idempotency-Key": key };
-  const query = { forward: true, ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
+  const query = { ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
   return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? ""), needs: { kind: "write", operations: [{ fields }] } };
 }
 

@@ -16,7 +16,7 @@ export async function survivesPath(nodes: Nodes, key: Bytes, { signal, timeoutMs
   if (!/\/\/|\/\.\.?(\/|$)/.test(`/${toBinary(key)}`)) return true;
   // A GET below the caller's own key, because a proxy may allow nothing else.
   const probe = joined([toBytes(key), toBytes(SUFFIX)]);
-  const request = { method: "GET", path: keyPath(probe) as string, query: { forward: true } } as const;
+  const request = { method: "GET", path: keyPath(probe) as string } as const;
   return keepsPaths.get(nodes) ?? new Call(nodes, "harmless", { signal, timeoutMs, isUrgent: true }).run(request, (reply) => {
     const error = reply.error();
     if (isTransient(error)) throw error;
