@@ -10,7 +10,7 @@ from typing import Any
 import msgpack
 import zmq
 from distrikv.protocol import TYPE_ERROR, TYPE_STATUS, VERSION
-from nodes import Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from released_data import NODES, RELOCATABLE, ReleasedDataTest, expected_records, files_in, records_of, stored_format
 
 # Recorded from the released programs, less their shards.
@@ -99,6 +99,13 @@ class Guard(ReleasedDataTest):
                 self.assertEqual(stored_format(cluster, node), 2)
                 self.assertEqual(cluster.http(node, "GET", "/readyz").status, 503)
         self.expect_upgrade(cluster)
+
+    def test_an_empty_node_does_not_join_an_old_one(self) -> None:
+        cluster = self.cluster({"s1": "a"}, "a", start=False)
+        with old_node(cluster, "a", "0.8.0"):
+            cluster.join("new", "a")
+            self.assertNotEqual(cluster.processes["new"].wait(PATIENCE_S), 0)
+        self.assertIn(f"node a at {cluster.rpc('a')} runs 0.8.0, and only nodes of 0.9.0 or later may run beside", cluster.log("new"))
 
     def test_status_names_an_old_node_at_format_9(self) -> None:
         def outdated() -> list[str]:

@@ -1,6 +1,7 @@
 #include "gateway/server/node/bootstrap/discovery.hpp"
 
 #include <algorithm>
+#include <fmt/core.h>
 #include <future>
 #include <numeric>
 #include <optional>
@@ -13,6 +14,7 @@
 #include "gateway/server/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
 #include "messages/list_text.hpp"
+#include "messages/release_number.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {
@@ -77,10 +79,23 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
   if (membership_of(lineage_of(*known), cluster) == Membership::foreign)
     return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
-  // At an older format, 0.8.0 may need an answer from every node for it. announce_zone() waits for that.
-  if (known->format_9) compat::add_zone(command, zone);
+  compat::add_zone(command, zone);
   const auto added = client.control(endpoint, command);
   if (!added) return added.error();
+  return {};
+}
+
+/// A new node must not run beside a node of an unsupported release.
+Result<void> check_supported_releases(const NodeSecurity& security, const std::vector<std::string>& live) {
+  const auto statuses = Client(security.client_options(live, kDiscoveryTimeout)).status(live);
+  for (std::size_t i = 0; i < live.size(); ++i) {
+    if (!statuses[i] || !is_unsupported_release(statuses[i])) continue;
+    return Error{
+        Errc::bad_request,
+        fmt::format("cannot join the cluster: node {} at {} runs {}, and only nodes of {} or later "
+                    "may run beside this release. Upgrade the cluster first",
+                    statuses[i]->node, live[i], statuses[i]->version, to_string(kOldestSupportedRelease))};
+  }
   return {};
 }
 
@@ -231,6 +246,9 @@ Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<
   Error why{Errc::unavailable, "no node of the cluster is reachable"};
   while (std::chrono::steady_clock::now() < deadline) {
     auto live = live_endpoints(security, endpoints, timeout);
+    if (live && !cluster) {
+      if (auto supported = check_supported_releases(security, *live); !supported) return supported.error();
+    }
     if (live && live->size() > 1 && !cluster) {
       if (auto one = check_one_cluster(ask_each_for_topology(security, *live)); !one) return one.error();
     }
