@@ -211,6 +211,12 @@ int http_status(Errc code) {
 
 std::string error_json(std::string_view code, std::string_view message) { return text(error(code, message)); }
 
+std::string with_error(std::string object, const Error& failure) {
+  object.resize(object.rfind('}'));
+  object.append(",").append(error_json(name_of(failure.code), failure.message), 1);
+  return object;
+}
+
 std::string not_ready_json(const NodeStatus& status) {
   Json json = error("unavailable", "not ready: " + why_not_ready(status));
   json["node"] = status.node;

@@ -29,6 +29,23 @@ bool is_refused_whole(const rpc::Reply& reply) {
   const auto* error = std::get_if<Error>(&reply.body);
   return error != nullptr && error->code == Errc::overloaded;
 }
+
+/// Whether the operation has not run, for a reason that is not the caller's.
+bool is_refused_by_node(const OperationResult& result) {
+  using enum Errc;
+  const Errc code = result.code;
+  return code == overloaded || code == unavailable || code == disk_full || code == io_error ||
+         code == corrupt;
+}
+
+/// For a batch of which nothing has run. The results stay, and `error` shows clients that no proxy has
+/// answered.
+[[gnu::noinline]] void report_batch_refusal(const std::vector<OperationResult>& results, Answer& answer) {
+  const OperationResult& worst = *std::ranges::max_element(
+      results, {}, [](const OperationResult& one) { return http_status(one.code); });
+  answer.status = http_status(worst.code);
+  answer.body = with_error(std::move(answer.body), {worst.code, worst.message});
+}
 }  // namespace
 
 Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
@@ -190,10 +207,14 @@ Answer BatchRequest::answer_for(rpc::Reply reply) {
                                         : json_answer(batch_json(request_.operations, results)),
                                session_);
   if (is_on_event_loop) recycle_values(results);
-  if (!request_.atomic || waiting_) return answer;
-  // An atomic batch has the status of the operation that failed.
-  for (const OperationResult& result : results) {
-    if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
+  if (waiting_) return answer;
+  if (request_.atomic) {  // it has the status of the operation that failed
+    for (const OperationResult& result : results) {
+      if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
+    }
+  } else if (std::ranges::all_of(results, is_refused_by_node)) {
+    // After an error status, a caller would repeat the operations that have run.
+    report_batch_refusal(results, answer);
   }
   if (answer.status == 429 || answer.status == 503) answer.headers.add("Retry-After", "1");
   return answer;
