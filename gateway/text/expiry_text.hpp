@@ -8,6 +8,7 @@
 
 #include "gateway/text/duration_text.hpp"
 #include "gateway/text/time_text.hpp"
+#include "messages/operation.hpp"
 #include "messages/user.hpp"
 
 namespace dkv {
@@ -24,8 +25,11 @@ inline Result<std::uint64_t> read_expiry(const std::string& text, std::uint64_t 
   std::optional<std::int64_t> time;
   if (*time_ms) time = **time_ms / 1000;
   // A number without a unit may mean days, or a year.
-  if (const auto duration = parse_duration(text))
+  if (const auto duration = parse_duration(text)) {
+    if (auto checked = check_not_timestamp(static_cast<std::uint64_t>(duration->count())); !checked)
+      return checked.error();
     time = present + std::chrono::ceil<std::chrono::seconds>(*duration).count();
+  }
   if (!time) return refuse("is not an expiry such as 90d, 12h, 2030-03-01, 2030-03-01T09:00:00Z or never");
   if (*time <= present) return refuse("is not in the future");
   if (static_cast<std::uint64_t>(*time) > kLatestExpiry) return refuse("is after the year 9999");

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <string_view>
 
+#include "messages/duration_text.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv {
@@ -15,6 +16,10 @@ inline Result<LeaseId> read_lease_id(std::string_view text) {
 }
 
 inline Result<std::chrono::milliseconds> read_lease_ttl(std::string_view text) {
+  if (const auto given = parse_duration(text)) {
+    if (auto checked = check_not_timestamp(static_cast<std::uint64_t>(given->count())); !checked)
+      return checked.error();
+  }
   const auto ttl = parse_ttl(text);
   if (ttl && ttl->ms >= kMinLeaseMs && ttl->ms <= kMaxLeaseMs) return std::chrono::milliseconds(ttl->ms);
   return Error{Errc::bad_request, "the TTL of a lease must be a duration from 2s to 24h, such as 15s"};
