@@ -20,7 +20,7 @@ type Option struct {
 }
 
 // An optionKind is a set of bits. A call takes one option of each kind.
-type optionKind uint32
+type optionKind uint64
 
 const (
 	kindCondition optionKind = 1 << iota
@@ -39,6 +39,8 @@ const (
 	kindPageSize
 	kindDelimiter
 	kindEverything
+	kindWithQueues
+	kindOnSparedQueue
 	kindAfter
 	kindInitial
 	kindProgress
@@ -72,6 +74,7 @@ type options struct {
 	session                 *Session
 	query                   query // of a scan or a watch
 	hasEmptyBound           bool
+	onSparedQueue           func(string)
 	after, lockValue        string
 	duration                time.Duration // of TTL, RetryFor or Delay
 	ofJobs                  []func(*jobOptions)

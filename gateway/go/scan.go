@@ -37,7 +37,19 @@ func Delimiter(delimiter string) Option {
 }
 
 // Everything allows [Client.DeleteAll] an empty [Start] or [End], and an empty prefix without both of them.
-func Everything() Option { return queryOption("Everything", kindEverything, "all", "true") }
+// It implies [WithQueues].
+func Everything() Option { return newOption("Everything", kindEverything, nil) }
+
+// WithQueues makes [Client.DeleteAll] also delete the job queues in its range.
+func WithQueues() Option { return newOption("WithQueues", kindWithQueues, nil) }
+
+// OnSparedQueue makes [Client.DeleteAll] report the name of each job queue that it spares.
+func OnSparedQueue(report func(name string)) Option {
+	return newOption("OnSparedQueue", kindOnSparedQueue, func(o *options) { o.onSparedQueue = report })
+}
+
+// firstCursor is the lowest key. Without a cursor, a range delete answers only at its end, which may be after the timeout.
+const firstCursor = "00"
 
 // A Scanner reads a range page by page. It needs no closing, and is not safe for concurrent use.
 type Scanner struct {
@@ -54,6 +66,7 @@ type pageJSON struct {
 	Items   []entryJSON `json:"items"`
 	Count   *int64      `json:"count"`
 	Deleted *int64      `json:"deleted"`
+	Spared  []string    `json:"spared_queues"`
 	Cursor  string      `json:"cursor"`
 }
 
@@ -67,21 +80,43 @@ func (c *Client) Scan(ctx context.Context, prefix string, opts ...Option) *Scann
 func (c *Client) Count(ctx context.Context, prefix string, opts ...Option) (int64, error) {
 	s := c.newScanner(ctx, "Count", prefix, readKinds, opts)
 	s.request.query.add("count", "true")
-	return s.total()
+	var count int64
+	for s.nextPage() {
+		if s.page.Count != nil {
+			count += *s.page.Count
+		}
+	}
+	return count, s.err
 }
 
 // DeleteAll deletes the keys with a prefix, and returns their number, which omits deletes whose reply was lost.
-// It is not atomic: after any error some keys may be gone, so call it again. It takes [Start], [End] and [Everything].
+// It is not atomic: after any error some keys may be gone, so call it again. It spares a job queue, unless the range lies
+// within it. It takes [Start], [End], [Everything], [WithQueues] and [OnSparedQueue].
 func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (int64, error) {
-	o, err := parseOptions("DeleteAll", rangeKinds|kindEverything, opts)
+	const kinds = kindEverything | kindWithQueues | kindOnSparedQueue
+	o, err := parseOptions("DeleteAll", rangeKinds|kinds, opts)
 	isBounded := prefix != "" || o.has(kindStart) && o.has(kindEnd)
 	if err == nil && (!isBounded || o.hasEmptyBound) && !o.has(kindEverything) {
 		return 0, newError(ErrBadRequest, "an empty prefix, start or end does not limit the delete; give it a value, or confirm with the option Everything")
 	}
-	s := c.newScanner(ctx, "DeleteAll", prefix, kindEverything, opts)
+	s := c.newScanner(ctx, "DeleteAll", prefix, kinds, opts)
 	s.request.method, s.request.effect, s.request.lane.isWrite = http.MethodDelete, idempotent, true
 	s.request.query.addIfSet("ack", c.ack(&noOptions))
-	return s.total()
+	if o.has(kindEverything | kindWithQueues) { // the range is checked, so this only adds the queues, and every node knows it
+		s.request.query.add("all", "true")
+	}
+	var deleted int64
+	for s.page.Cursor = firstCursor; s.nextPage(); {
+		if s.page.Deleted != nil {
+			deleted += *s.page.Deleted
+		}
+		for _, name := range s.page.Spared {
+			if o.onSparedQueue != nil {
+				o.onSparedQueue(name)
+			}
+		}
+	}
+	return deleted, s.err
 }
 
 func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed optionKind, opts []Option) *Scanner {
@@ -123,17 +158,6 @@ func (s *Scanner) nextPage() bool {
 	})
 	s.isLast = s.page.Cursor == ""
 	return s.err == nil
-}
-
-func (s *Scanner) total() (sum int64, err error) {
-	for s.nextPage() {
-		if s.page.Count != nil {
-			sum += *s.page.Count
-		} else if s.page.Deleted != nil {
-			sum += *s.page.Deleted
-		}
-	}
-	return sum, s.err
 }
 
 func readPage(r *reply) (page pageJSON, err error) {

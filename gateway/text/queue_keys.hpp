@@ -30,6 +30,12 @@ inline std::string queue_name_of(std::string_view base) {
   return std::string(base.substr(0, base.size() - kQueueBaseEnd.size())).erase(base.find('{'), 1);
 }
 
+/// The inverse of that.
+inline std::string queue_base_named(std::string name) {
+  name.insert(name.rfind('/') + 1, 1, '{');  // at 0 without a slash
+  return name.append(kQueueBaseEnd);
+}
+
 /// What a command has selected. Empty parts set no limit. The caller keeps the strings alive.
 struct QueueRule {
   std::string_view prefix{};

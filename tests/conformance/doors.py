@@ -126,6 +126,7 @@ def pair_of(item: Dict[str, Any]) -> Tuple[bytes, Optional[bytes]]:
 
 class Door:
     name = ""
+    spared_queues: List[str]
 
     def close(self) -> None:
         pass
@@ -144,7 +145,7 @@ class Door:
         raise NotImplementedError
 
     def delete_all(self, **options: Any) -> Union[int, str]:
-        """How many were deleted, or the code of a refusal."""
+        """How many were deleted, or the code of a refusal. Sets `spared_queues`."""
         raise NotImplementedError
 
     def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
@@ -230,6 +231,7 @@ class Http(Door):
 
     def delete_all(self, **options: Any) -> Union[int, str]:
         pages = self._pages("DELETE", options)
+        self.spared_queues = [name for page in pages for name in page.get("spared_queues", [])]
         return pages[0]["error"]["code"] if "error" in pages[0] else sum(page["deleted"] for page in pages)
 
     def _pages(self, method: str, options: Dict[str, Any]) -> List[Dict[str, Any]]:
@@ -342,9 +344,11 @@ class Python(Door):
 
     def delete_all(self, **options: Any) -> Union[int, str]:
         try:
-            return self.client.delete_all(**options)
+            deleted = self.client.delete_all(**options)
         except ValueError:
             return "bad_request"
+        self.spared_queues = list(deleted.spared_queues)
+        return deleted
 
     def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
         return self.client.transact(function, timeout=timeout)
@@ -462,6 +466,7 @@ class Cpp(Door, CppCoordination):
 
     def delete_all(self, **options: Any) -> Union[int, str]:
         answer = self._ask_range("remove_all", options)
+        self.spared_queues = answer.get("spared_queues", [])
         return answer["error"]["code"] if "error" in answer else answer["deleted"]
 
     def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
@@ -545,6 +550,7 @@ class CommandLine(Door):
 
     def delete_all(self, **options: Any) -> Union[int, str]:
         answer = json.loads(self._run("del-all", self._range(options)).stdout)
+        self.spared_queues = answer.get("spared_queues", [])
         return answer["error"]["code"] if "error" in answer else answer["deleted"]
 
     @staticmethod
@@ -557,4 +563,6 @@ class CommandLine(Door):
                 words += [b"--" + name.encode(), options[name]]
         if options.get("reverse"):
             words.append(b"--reverse")
+        if options.get("with_queues"):
+            words.append(b"--with-queues")
         return words + [b"--", options.get("prefix", b"")]

@@ -31,11 +31,13 @@ void take_range(nlohmann::json& json, Options& options) {
 std::string remove_all(Client& client, nlohmann::json& json) {
   RemoveOptions options;
   take_range(json, options);
+  options.with_queues = json.value("with_queues", false);
   RemovedKeys all;
   do {
     const auto done = client.remove_all(options);
     if (!done) return error_line(done.error());
     all.removed += done->removed;
+    for (const std::string& name : done->spared_queues) all.spared_queues.push_back(name);
     options.cursor = done->cursor;
   } while (!options.cursor.empty());
   return http::removed_json(all);

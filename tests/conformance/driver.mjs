@@ -106,6 +106,13 @@ async function batch({ operations, atomic, once, read, session: isOfSession, pat
 
 const rangeOf = (json) => [bytesIn(json, "prefix") ?? "", { start: bytesIn(json, "start"), end: bytesIn(json, "end") }];
 
+async function removeAll(json) {
+  const [prefix, range] = rangeOf(json);
+  const spared = [];
+  const deleted = await client.deleteAll(prefix, { ...range, withQueues: json.with_queues, onSparedQueue: (name) => spared.push(name) });
+  return { deleted, spared_queues: spared };
+}
+
 async function scan(json) {
   const [prefix, range] = rangeOf(json);
   if (json.count) return { count: await client.count(prefix, range) };
@@ -163,7 +170,7 @@ const VERBS = {
   fenced_put: fencedPut,
   wait: async (json) => entryJson(await client.wait(...waitOf(json, "key_b64"))),
   wait_prefix: async (json) => listingJson(await client.waitPrefix(...waitOf(json, "prefix_b64"))),
-  remove_all: async (json) => ({ deleted: await client.deleteAll(...rangeOf(json)) }),
+  remove_all: removeAll,
   get_many: async (keys, txn) => ({ values: (await txn.getMany(keys.map(decoded))).map((pair) => pair && encoded(pair.valueBytes)) }),
   scan_prefix: async (prefix, txn) => ({ records: (await txn.scan(decoded(prefix))).map((pair) => [pair.keyBytes, pair.valueBytes].map(encoded)) }),
   put: (pair, txn) => txn.put(...pair.map(decoded)),

@@ -394,6 +394,27 @@ def all_keys_of_a_range_are_counted_and_deleted(keys: Keys) -> None:
     expect(keys.get(b"c"), "ok", b"v")
 
 
+def a_range_delete_spares_queues(keys: Keys) -> None:
+    shop = keys.prefix + b"shop/"
+    mail = shop + b"{mail}.queue"
+    ordinary = [b"a", b"a{mail}.queue/1", b"{mail}.queue", b"{mail}.queue0", b"{mail}/from", b"{}.queue/1", b"~"]
+    of_queues = [b"eu/{sms}.queue/paused", *(b"{mail}.queue/x/%04d" % number for number in range(2100))]  # several pages
+    keys.other.put_many({shop + name: b"" for name in ordinary + of_queues})
+
+    def deletes(count: int, *spared: bytes, **options: Any) -> None:
+        keys.calls += 1
+        found = keys.door.delete_all(**options), keys.door.spared_queues
+        assert found == (count, [(shop + name).decode() for name in spared]), f"{found} for {options}"
+
+    deletes(len(ordinary), b"eu/sms", b"mail", prefix=shop)
+    deletes(0, b"mail", prefix=shop + b"{mail}")
+    deletes(0, b"mail", prefix=shop, start=mail + b"/x/1")
+    deletes(100, prefix=shop, start=mail + b"/x/2", end=mail + b"0")
+    deletes(1000, prefix=mail + b"/x/1")
+    deletes(1, prefix=shop + b"eu/", with_queues=True)
+    deletes(1000, prefix=mail)
+
+
 def a_write_with_a_name_is_done_once(keys: Keys) -> None:
     first = expect(keys.once("increment", b"n", "one", by=5), "ok", b"5")
     again = expect(keys.once("increment", b"n", "one", by=5), "ok", b"5")
@@ -483,7 +504,7 @@ CASES: List[Callable[[Keys], None]] = [
     a_prefix_has_an_etag_that_detects_phantoms, a_transaction_sees_its_own_writes, a_transaction_never_sees_a_torn_state,
     a_transaction_reruns_after_a_phantom, a_transaction_that_fails_writes_nothing,
     a_batch_is_of_any_keys, a_scan_is_in_order, a_prefix_has_direct_children,
-    all_keys_of_a_range_are_counted_and_deleted, a_write_with_a_name_is_done_once,
+    all_keys_of_a_range_are_counted_and_deleted, a_range_delete_spares_queues, a_write_with_a_name_is_done_once,
     a_write_that_was_not_done_stays_so_by_its_name, a_batch_with_a_name_is_done_once,
     a_session_sees_what_it_wrote_at_any_copy, a_reserved_key_is_refused, many_keys_are_written_and_read,
     *COORDINATION_CASES]

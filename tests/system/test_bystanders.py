@@ -68,8 +68,12 @@ class BesideABadShard(SystemTest):
         self.assertEqual(self.nodes.http("a", "DELETE", target).status, 503)
         waiting = self.send(CROWD, "DELETE", target)
         self.assert_scans_overtake(waiting)
-        partial = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B").json()
+        partial = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B&cursor=00").json()
         self.assertEqual(partial.get("deleted"), self.shards.count("good"))
+        self.nodes.http("a", "PUT", f"/v1/kv/{self.tags['good']}", b"v")
+        plain = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B")
+        self.assertEqual(plain.status, 503)
+        self.assertIn(b"1 keys were deleted", plain.body)
         self.assertEqual({connection.getresponse().status for connection in waiting}, {503})
 
         time.sleep(PROBE_S)

@@ -4,13 +4,17 @@ import base64
 import concurrent.futures
 import contextlib
 import hashlib
+import json
 import os
 import pathlib
 import re
 import socket
+import subprocess
+import time
 from unittest import mock
 
-from nodes import PATIENCE_S, connect, eventually
+import distrikv
+from nodes import PATIENCE_S, ROOT, connect, eventually
 from system_test import SystemTest
 
 
@@ -164,7 +168,7 @@ class RequestsTest(SystemTest):
     def test_an_empty_value_confirms_nothing(self) -> None:
         self.start()
         self.put()
-        for line in ("DELETE /v1/kv?prefix=&all=", "DELETE /v1/kv?prefix=k&end=", "DELETE /v1/kv?prefix=k&start=",
+        for line in ("DELETE /v1/kv?prefix=&all=", "DELETE /v1/kv?prefix=k&end=", "DELETE /v1/kv?prefix=k&start=", "DELETE /v1/kv?prefix=k&with_queues=",
                      "DELETE /v1/nodes/a?fewer-copies=", "POST /v1/rebalance?stop=",
                      f"PUT /v1/nodes/a?move=&host={self.nodes.hosts['a']}"):
             status, body = self.raw(line)
@@ -180,6 +184,67 @@ class RequestsTest(SystemTest):
         self.assertEqual(self.value(), b"1")
         self.succeeds(self.nodes.cli("set", "--", "k", "--text="))
         self.assertEqual(self.raw("DELETE /v1/kv?all"), (200, b'{"deleted":1}\n'))
+
+    def test_an_empty_etag_makes_no_write_unconditional(self) -> None:
+        self.start()
+        self.assertEqual(self.raw("PUT /v1/kv/hello", "If-Match:\r\nContent-Length: 0\r\n")[0], 400)
+        manual = (ROOT / "gateway/docs/http.md").read_text().replace("127.0.0.2", self.nodes.hosts["a"])
+        example = re.findall(r"(?m)^\$ (etag=.*|.*If-Match.*)", manual)
+        self.assertEqual(len(example), 3)
+        self.assertNotEqual(subprocess.run(["sh", "-c", "\n".join(example)], capture_output=True, check=False).returncode, 0)
+        self.assertEqual(self.nodes.http("a", "GET", "/v1/kv/hello").status, 404)
+
+    def test_a_unix_time_is_no_ttl(self) -> None:
+        self.start()
+        ttl = f"{int(time.time())}s"
+        batch = json.dumps({"operations": [{"op": "put", "key": "k", "value": "", "ttl": ttl}]}).encode()
+        for method, target, body in (("PUT", f"/v1/kv/k?ttl={ttl}", b""), ("POST", f"/v1/kv/k/incr?ttl={ttl}", b""),
+                                     ("POST", f"/v1/kv/k/touch?ttl={ttl}", b""), ("GET", f"/set?key=k&value=&ttl={ttl}", None),
+                                     ("PUT", f"/v1/files/k?ttl={ttl}", b""), ("PUT", f"/v1/files/ttl={ttl}/k", b""),
+                                     ("LOCK", f"/v1/files/k?ttl={ttl}", b'{"ID":"1"}'), ("POST", f"/v1/leases?ttl={ttl}", b""),
+                                     ("POST", f"/v1/users/ada?expires={ttl}", b""), ("POST", "/v1/batch", batch)):
+            reply = self.nodes.http("a", method, target, body)
+            self.assertEqual((reply.status, b"Is it a timestamp?" in reply.body), (400, True), target)
+
+    def test_a_range_delete_ends_early_only_for_callers_that_follow_cursors(self) -> None:
+        self.start()
+        client = self.enterContext(distrikv.Client(self.nodes.rpc("a"), PATIENCE_S))
+        client.put_many({f"t/{number:04}/{{q}}.queue/paused": "" for number in range(1500)})  # so many queues end a part
+        keys = {f"t/{number:04}/key": "" for number in range(1500)}
+
+        def delete(query: str, headers: dict[str, str]) -> tuple[int, bool, bool]:
+            """Returns the status, whether the reply has a cursor, and whether keys are left."""
+            client.put_many(keys)
+            reply = self.nodes.http("a", "DELETE", "/v1/kv?prefix=t/" + query, None, {"Accept-Encoding": "", **headers})
+            left = client.count("t/") - 1500
+            self.assertEqual(reply.json()["deleted"] + left, len(keys))
+            self.assertEqual(reply.json()["spared_queues"][:2], ["t/0000/q", "t/0001/q"])
+            self.assertEqual(reply.json().get("more_spared_queues", False), len(reply.json()["spared_queues"]) == 100)
+            return reply.status, "cursor" in reply.json(), left > 0
+
+        for headers in {}, {"User-Agent": "Go-http-client/1.1", "Accept-Encoding": "gzip"}, {"Accept-Language": "*"}:
+            self.assertEqual(delete("", headers), (200, False, False), headers)
+        self.assertEqual(delete("&cursor=00", {}), (200, True, True))
+        for agent in "distrikv", "Go-http-client/1.1":
+            self.assertEqual(delete("", {"User-Agent": agent}), (200, True, True), agent)
+        self.assertEqual(delete("", {"Accept-Language": "*", "Pragma": "no-cache"}), (503, True, True))
+        self.assertIn("job queues were spared: t/0000/q, t/0001/q", self.succeeds(self.nodes.cli("del-all", "t/")))
+        self.assertEqual(self.nodes.http("a", "DELETE", "/v1/kv?all=true").json(), {"deleted": 1500})
+
+    def test_a_batch_that_the_cluster_refuses_whole_has_that_status(self) -> None:
+        self.start()
+        self.nodes.http("a", "PUT", "/v1/kv/full/old", b"v" * 1000)
+        self.succeeds(self.nodes.cli("quota", "set", "full/", "500B"))
+        eventually(lambda: self.nodes.http("a", "PUT", "/v1/kv/full/probe", b"v").status == 507, "the quota refuses writes")
+
+        def put(*keys: str, **more: str) -> tuple[int, str | None, list[int]]:
+            batch = json.dumps({"operations": [{"op": "put", "key": key, "value": "v", **more} for key in keys]})
+            reply = self.nodes.http("a", "POST", "/v1/batch", batch.encode())
+            return reply.status, reply.json().get("error", {}).get("code"), [one["status"] for one in reply.json()["results"]]
+
+        self.assertEqual(put("full/a", "full/b"), (507, "disk_full", [507, 507]))
+        self.assertEqual(put("full/a", "free"), (200, None, [507, 201]))
+        self.assertEqual(put("free", if_none_match="*"), (200, None, [412]))
 
     def test_a_malformed_batch_costs_little_more_memory_than_its_size(self) -> None:
         self.start()

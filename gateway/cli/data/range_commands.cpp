@@ -7,6 +7,7 @@
 #include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/record_format.hpp"
+#include "gateway/cli/data/spared_queues.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/text/empty_bound.hpp"
 #include "gateway/text/escaping.hpp"
@@ -123,10 +124,11 @@ class DelAllCommand final : public Command {
             .summary = "Delete all keys with a prefix or in a range",
             .details =
                 "The deletion is not atomic. If it is interrupted, run the command again. Use distrikv count "
-                "to see how many keys match.",
+                "to see how many keys match. A job queue is spared, unless the range lies within it.",
             .examples =
                 "distrikv del-all user/\n"
                 "distrikv del-all --start log/2025 --end log/2026\n"
+                "distrikv del-all 'shop/{mail}.queue/'\n"
                 "distrikv del-all --everything\n",
             .exit_codes = kRangeExitCodes};
   }
@@ -134,7 +136,8 @@ class DelAllCommand final : public Command {
   void declare(Usage& usage) override {
     bounds_ = declare_range(usage, range_);
     usage.flag("--everything", range_.everything,
-               "Delete every key; required if no prefix or range is given");
+               "Delete every key, also of queues; required if no prefix or range is given");
+    usage.flag("--with-queues", range_.with_queues, "Also delete the job queues in the range");
     settings_.declare_ack(usage);
   }
 
@@ -142,6 +145,7 @@ class DelAllCommand final : public Command {
     if (const auto bounded = check_empty_bounds(range_, bounds_.given()); !bounded) return bounded.error();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       std::uint64_t removed = 0;
+      QueueKeys spared;
       ProgressMeter progress("Deleting", ProgressMeter::Unit::records);
       do {
         const auto done = client.remove_all(range_);
@@ -154,15 +158,26 @@ class DelAllCommand final : public Command {
         }
         removed += done->removed;
         progress.add(done->removed);
+        for (const std::string& name : done->spared_queues) spared.add(queue_base_named(name));
         range_.cursor = done->cursor;
       } while (!range_.cursor.empty());
       progress.clear();
-      return print_answer(options.json, {{"deleted", removed}},
-                          "deleted " + std::to_string(removed) + " keys");
+      return report(options, removed, spared);
     });
   }
 
  private:
+  static int report(const GlobalOptions& options, std::uint64_t removed, const QueueKeys& spared) {
+    Json fields{{"deleted", removed}};
+    std::string text = "deleted " + std::to_string(removed) + " keys";
+    if (!spared.bases.empty()) {
+      fields["spared_queues"] = spared.names();
+      text += "; job queues were spared: " + list_queues(spared) + ". To delete them too, add --with-queues";
+    }
+    if (spared.has_more_queues) fields["more_spared_queues"] = true;
+    return print_answer(options.json, fields, text);
+  }
+
   RemoveOptions range_;
   RangeOptions bounds_;
   CallSettings settings_;

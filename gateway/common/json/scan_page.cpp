@@ -1,5 +1,7 @@
 #include "gateway/common/json/scan_page.hpp"
 
+#include <nlohmann/json.hpp>
+
 #include "gateway/common/json/json_writer.hpp"
 #include "gateway/common/json/value_writer.hpp"
 #include "topology/access/keys.hpp"
@@ -10,13 +12,6 @@ namespace {
 
 /// An item without its key and value, or a page without its items.
 constexpr std::size_t kUsualItemBytes = 64;
-
-std::string number_json(const char* name, std::uint64_t number, const std::string& cursor) {
-  JsonWriter json(kUsualItemBytes);
-  json.number(name, number);
-  if (!cursor.empty()) json.plain_text("cursor", to_hex(cursor));
-  return std::move(json).finish();
-}
 
 }  // namespace
 
@@ -51,11 +46,18 @@ std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes) {
 }
 
 std::string count_json(const ScanResult& counted) {
-  return number_json("count", counted.count, counted.cursor);
+  JsonWriter json(kUsualItemBytes);
+  json.number("count", counted.count);
+  if (!counted.cursor.empty()) json.plain_text("cursor", to_hex(counted.cursor));
+  return std::move(json).finish();
 }
 
-std::string removed_json(const RemovedKeys& removed) {
-  return number_json("deleted", removed.removed, removed.cursor);
+std::string removed_json(const RemovedKeys& removed, bool has_more_queues) {
+  nlohmann::ordered_json json{{"deleted", removed.removed}};
+  if (!removed.spared_queues.empty()) json["spared_queues"] = removed.spared_queues;
+  if (has_more_queues) json["more_spared_queues"] = true;
+  if (!removed.cursor.empty()) json["cursor"] = to_hex(removed.cursor);
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
 }
 
 }  // namespace dkv::http

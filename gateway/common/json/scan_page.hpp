@@ -18,7 +18,7 @@ void write_items(JsonWriter& json, const std::vector<rpc::ScanItem>& records, bo
 std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes = false);
 /// {"count":…,"cursor":…}
 std::string count_json(const ScanResult& counted);
-/// {"deleted":…,"cursor":…}
-std::string removed_json(const RemovedKeys& removed);
+/// {"deleted":…,"spared_queues":[…],"more_spared_queues":true,"cursor":…}
+std::string removed_json(const RemovedKeys& removed, bool has_more_queues = false);
 
 }  // namespace dkv::http

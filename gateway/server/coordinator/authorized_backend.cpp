@@ -87,39 +87,45 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
     return allowed.error();
   ShardOutages* const outages = backend_.outages();
   bool is_first = true;
-  return remove_all(
-      range, std::chrono::steady_clock::now() + timeout / 2,
-      [&](ScanOptions page) {
-        page.sender = sender;
-        page.fails_fast = std::exchange(is_first, false);
-        auto found = backend_.scan(page);
-        if (found && outages != nullptr) {
-          if (const auto writable = outages->erase_unwritable(found->items, ack); !writable) {
-            found->cursor = page.cursor;  // the page is not done
-            if (found->items.empty()) found = writable.error();
-          }
-        }
-        // An attempt that is repeated has deleted nothing, and would fill the audit log.
-        if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))
-          access_->log_range_delete(caller_, address_, whole_range(range));
-        return found;
-      },
-      [&](const std::vector<Operation>& deletes) {
-        rpc::Request batch;
-        batch.ack = ack;
-        batch.operations = deletes;
-        const auto keys = std::make_shared<std::string>();
-        own_bytes(batch.operations, *keys);
-        batch.owner = keys;
-        batch.session = session;
-        rpc::Reply reply = execute_batch(backend_, std::move(batch), timeout, sender);
-        if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
-          SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
-        if (session && reply.session) session->take(*reply.session);
-        auto results = results_of(std::move(reply.body), deletes.size());
-        if (outages != nullptr) outages->note_writes(deletes, results, ack);
-        return results;
-      });
+  bool is_logged = access_ == nullptr;
+  const auto log_once = [&] {
+    if (!std::exchange(is_logged, true)) access_->log_range_delete(caller_, address_, whole_range(range));
+  };
+  const auto scan_page = [&](ScanOptions page) {
+    page.sender = sender;
+    page.fails_fast = std::exchange(is_first, false);
+    return backend_.scan(page);
+  };
+  const auto execute_deletes = [&](const std::vector<Operation>& deletes) {
+    log_once();
+    rpc::Request batch;
+    batch.ack = ack;
+    batch.operations = deletes;
+    const auto keys = std::make_shared<std::string>();
+    own_bytes(batch.operations, *keys);
+    batch.owner = keys;
+    batch.session = session;
+    rpc::Reply reply = execute_batch(backend_, std::move(batch), timeout, sender);
+    if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
+      SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
+    if (session && reply.session) session->take(*reply.session);
+    auto results = results_of(std::move(reply.body), deletes.size());
+    if (outages != nullptr) outages->note_writes(deletes, results, ack);
+    return results;
+  };
+  const auto delete_writable = [&](std::vector<Operation> deletes) {
+    const auto writable = outages != nullptr ? outages->erase_unwritable(deletes, ack) : Result<void>();
+    auto results = deletes.empty() ? std::vector<OperationResult>() : execute_deletes(deletes);
+    if (!writable)
+      results.push_back(OperationResult::failed(writable.error().code, writable.error().message));
+    return results;
+  };
+  // The client libraries ask another node too after half of `timeout`, and would then miscount.
+  auto removed =
+      remove_all(range, std::chrono::steady_clock::now() + timeout / 4, scan_page, delete_writable);
+  // An attempt that is repeated has deleted nothing, and would fill the audit log.
+  if (!is_first && (removed || removed.error().code != Errc::repeat)) log_once();
+  return removed;
 }
 
 std::vector<OperationResult> AuthorizedBackend::execute(rpc::Request batch, std::chrono::milliseconds timeout,

@@ -37,8 +37,9 @@ class AuthorizedBackend {
 
   /// Sends a status, topology or control request, and waits.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope = Scope::node) const;
-  /// Deletes page by page, and advances `session` unless it is null. Starts no page after half of `timeout`,
-  /// and returns a cursor if keys remain. Errors: also those of remove_all(). `sender`: see Origin.
+  /// Deletes page by page, and advances `session` unless it is null. Starts no page after a quarter of
+  /// `timeout`, and returns a cursor if keys remain. Errors: also those of remove_all(). `sender`: see
+  /// Origin.
   Result<RemovedKeys> delete_range(const RemoveOptions& range, AckMode ack,
                                    const std::shared_ptr<Session>& session, std::chrono::milliseconds timeout,
                                    std::uint64_t sender) const;

@@ -93,16 +93,16 @@ Result<void> ShardOutages::check(ShardId shard, Use use) {
   return error;
 }
 
-Result<void> ShardOutages::erase_unwritable(std::vector<rpc::ScanItem>& keys, AckMode ack) {
+Result<void> ShardOutages::erase_unwritable(std::vector<Operation>& writes, AckMode ack) {
   const TopologyPtr known = topology();
   if (!known) return {};
   std::set<ShardId> shards;
-  for (const rpc::ScanItem& item : keys) shards.insert(known->owner_of(item.key));
+  for (const Operation& write : writes) shards.insert(known->owner_of(write.key));
   Result<void> outcome;
   for (const ShardId shard : shards) {
     auto usable = check(shard, use_of(ack));
     if (usable) continue;
-    std::erase_if(keys, [&](const rpc::ScanItem& item) { return known->owner_of(item.key) == shard; });
+    std::erase_if(writes, [&](const Operation& write) { return known->owner_of(write.key) == shard; });
     outcome = std::move(usable);
   }
   return outcome;

@@ -47,8 +47,8 @@ class ShardOutages : public std::enable_shared_from_this<ShardOutages> {
 
   /// Errors: repeat during an outage. Waits briefly for a probe that has only just begun.
   Result<void> check(ShardId shard, Use use);
-  /// Erases the keys whose shards fail that check. Errors: repeat if there were any.
-  Result<void> erase_unwritable(std::vector<rpc::ScanItem>& keys, AckMode ack);
+  /// Erases the writes whose shards fail that check. Errors: repeat if there were any.
+  Result<void> erase_unwritable(std::vector<Operation>& writes, AckMode ack);
 
  private:
   using Clock = std::chrono::steady_clock;

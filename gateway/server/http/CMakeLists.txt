@@ -10,7 +10,7 @@ dkv_library(dkv_http
     files/byte_range.cpp files/file_api.cpp files/file_lock.cpp files/file_read.cpp files/terraform.cpp files/terraform_classifier.cpp
     admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/node_channel.cpp admin/quotas.cpp admin/users.cpp
     kv/batch_request.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp
-    kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
+    kv/range_delete.cpp kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
     limits/body_space.cpp limits/gate.cpp limits/room_queue.cpp limits/spool.cpp limits/spool_folder.cpp
     protocol/answer.cpp protocol/checksums.cpp protocol/chunked_body.cpp protocol/conditions.cpp protocol/head.cpp protocol/headers.cpp
     protocol/pages.cpp protocol/target.cpp

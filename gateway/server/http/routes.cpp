@@ -13,6 +13,7 @@
 #include "gateway/server/http/files/terraform.hpp"
 #include "gateway/server/http/kv/handlers.hpp"
 #include "gateway/server/http/kv/key_request.hpp"
+#include "gateway/server/http/kv/range_delete.hpp"
 #include "gateway/server/http/queues/dead_jobs.hpp"
 #include "gateway/server/http/queues/job_api.hpp"
 #include "gateway/server/http/queues/job_list.hpp"

@@ -17,7 +17,7 @@ import {
 } from "./operations.js";
 import { checkedOptions, NO_OPTIONS, operationOptions } from "./options.js";
 import { reserveRequest, withReservedRequest } from "./request_limit.js";
-import { deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
+import { count, deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions } from "./scan.js";
 import type { Sha256 } from "./sha256.js";
 import { afterThisTask, afterThisTurn, onAbort } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
@@ -136,10 +136,10 @@ export class Client {
   }
 
   async count(prefix: Bytes, options: Range & ReadOptions = {}): Promise<number> {
-    return total(this.#nodes, "count", prefix, { count: true }, checkedOptions("count", options));
+    return count(this.#nodes, prefix, checkedOptions("count", options));
   }
 
-  /** Not atomic: call it again after an error. The number omits deletes whose reply was lost. */
+  /** Spares job queues. Not atomic: call it again after an error. The number omits deletes whose reply was lost. */
   async deleteAll(prefix: Bytes, options: DeleteAllOptions = {}): Promise<number> {
     return deleteAll(this.#nodes, prefix, checkedOptions("deleteAll", options));
   }

@@ -81,7 +81,7 @@ export class KeyvStore {
   /** Deletes only the keys of the namespace. A shared store cannot tell which Keyv calls. */
   async clear(): Promise<void> {
     if (this.#otherPrefixes.length > 0) throw new TypeError("Keyvs with different namespaces share this KeyvStore; give each its own");
-    await this.client.deleteAll(this.#prefix);
+    await this.client.deleteAll(this.#prefix, { withQueues: true }); // an entry's key may look like a queue's
   }
 
   async *iterator<Value>(): AsyncGenerator<[string, Awaited<Value>], void> {

@@ -24,7 +24,7 @@ const OF_CALL = {
   call: CALL,
   scan: [...READ, ...RANGE, "reverse", "keysOnly", "pageSize", "delimiter"],
   count: [...READ, ...RANGE],
-  deleteAll: [...WAIT, ...RANGE, "everything"],
+  deleteAll: [...WAIT, ...RANGE, "everything", "withQueues", "onSparedQueue"],
   watch: ["signal", "after", "initial", "keysOnly", "progress", "reconnectTimeoutMs"],
   wait: WAIT,
   lease: ["signal"],

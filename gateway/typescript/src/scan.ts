@@ -23,20 +23,28 @@ export interface ScanOptions extends Range, ReadOptions {
 export interface DeleteAllOptions extends Range, Omit<CallOptions, "session"> {
   /** Required to delete every key, for an empty `start` or `end`, and for an empty prefix unless both are given. */
   everything?: boolean | undefined;
+  /** Also deletes the job queues in the range, as `everything` does. Otherwise a queue is spared, unless the range lies within it. */
+  withQueues?: boolean | undefined;
+  /** Gets the name of each queue that is spared. */
+  onSparedQueue?: ((name: string) => void) | undefined;
 }
 
 interface Page {
   items?: EntryJson[];
   count?: number;
   deleted?: number;
+  spared_queues?: string[];
   cursor?: string;
 }
+
+/** The lowest key. Without a cursor, a range delete answers only at its end, which may be after the timeout. */
+const FIRST_CURSOR = "00";
 
 async function* pages(nodes: Nodes, field: keyof Page, prefix: Bytes, more: Query, options: Range & ReadOptions): AsyncGenerator<Page, void> {
   const query = { prefix: checkedBytes("prefix", prefix).length > 0 ? prefix : undefined, start: options.start, end: options.end,
     read: options.fromReplica ? "replica" : undefined, ...more };
   const [method, effect] = field === "deleted" ? (["DELETE", "idempotent"] as const) : (["GET", "harmless"] as const);
-  let cursor: string | undefined;
+  let cursor = field === "deleted" ? FIRST_CURSOR : undefined;
   do {
     const page = await new Call(nodes, effect, options).run({ method, path: "/v1/kv", query: { ...query, cursor } }, (reply) => {
       const json = reply.json() as Page;
@@ -60,18 +68,24 @@ export async function* scan(nodes: Nodes, prefix: Bytes, options: ScanOptions & 
   }
 }
 
-/** Adds up a field of all pages. */
-export async function total(nodes: Nodes, field: "count" | "deleted", prefix: Bytes, query: Query, options: Range & ReadOptions): Promise<number> {
+export async function count(nodes: Nodes, prefix: Bytes, options: Range & ReadOptions): Promise<number> {
   let sum = 0;
-  for await (const page of pages(nodes, field, prefix, query, options)) sum += page[field] ?? 0;
+  for await (const page of pages(nodes, "count", prefix, { count: true }, options)) sum += page.count ?? 0;
   return sum;
 }
 
-export function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
+export async function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
   const { start, end } = options;
   const isBounded = checkedBytes("prefix", prefix).length > 0 || (start !== undefined && end !== undefined);
   if ((!isBounded || start?.length === 0 || end?.length === 0) && !options.everything) {
     throw new BadRequest("an empty prefix, start or end does not limit the delete; give it a value, or confirm with { everything: true }");
   }
-  return total(nodes, "deleted", prefix, { all: options.everything, ack: nodes.ack }, options);
+  // The range is checked, so `all` only adds the queues. Unlike `with_queues`, every node knows it.
+  const all = options.withQueues ? true : options.everything;
+  let sum = 0;
+  for await (const page of pages(nodes, "deleted", prefix, { all, ack: nodes.ack }, options)) {
+    sum += page.deleted ?? 0;
+    for (const name of page.spared_queues ?? []) options.onSparedQueue?.(name);
+  }
+  return sum;
 }

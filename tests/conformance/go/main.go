@@ -106,8 +106,7 @@ func (l *line) answer(tx *distrikv.Tx) (object, error) {
 	case l.Scan != nil:
 		return l.Scan.scan()
 	case l.RemoveAll != nil:
-		deleted, err := client.DeleteAll(ctx, l.RemoveAll.prefix(), l.RemoveAll.options()...)
-		return object{"deleted": deleted}, err
+		return l.RemoveAll.deleteAll()
 	case l.NextEvent != nil:
 		return nextEvent(*l.NextEvent), nil
 	case l.coordinationLine != coordinationLine{}:

@@ -11,6 +11,7 @@ type rangeJSON struct {
 	Start, End, Delimiter string
 	Reverse, Count        bool
 	Limit                 int
+	WithQueues            bool `json:"with_queues"`
 }
 
 func (j *rangeJSON) options() []distrikv.Option {
@@ -29,6 +30,13 @@ func (j *rangeJSON) scan() (object, error) {
 		items = append(items, entryJSON(scan.Entry()))
 	}
 	return object{"items": items}, scan.Err()
+}
+
+func (j *rangeJSON) deleteAll() (object, error) {
+	spared := []string{}
+	report := distrikv.OnSparedQueue(func(name string) { spared = append(spared, name) })
+	deleted, err := client.DeleteAll(ctx, j.prefix(), append(j.options(), when(j.WithQueues, distrikv.WithQueues()), report)...)
+	return object{"deleted": deleted, "spared_queues": spared}, err
 }
 
 func entryJSON(entry distrikv.Entry) object {

@@ -72,7 +72,7 @@ Result<UsageQuery> read_usage_query(const Parameters& parameters) {
   return query;
 }
 
-/// Begins no page after half the call timeout, as a range delete does.
+/// Begins no page after half the call timeout.
 Result<PrefixUsage> measure_usage(const Context& context, const Request& request, const Target& target) {
   Parameters parameters("delimiter");
   const auto added =

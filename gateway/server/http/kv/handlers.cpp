@@ -25,20 +25,6 @@ Answer handle_scan(const Context& context, const Request& request, const Target&
       *session);
 }
 
-Answer handle_delete_range(const Context& context, const Request& request, const Target& target) {
-  if (!request.body.empty()) return answer_to(no_body_expected());
-  const auto asked = read_remove(target);
-  if (!asked) return answer_to(asked.error());
-  if (request.fields.idempotency_key)
-    return answer_to(Error{Errc::bad_request, "a range delete does not accept Idempotency-Key"});
-  const auto session = session_of(request.fields);
-  if (!session) return answer_to(session.error());
-  const auto removed =
-      context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout, request.sender);
-  if (!removed) return answer_to_failed_scan(removed.error());
-  return with_session(json_answer(removed_json(*removed)), *session);
-}
-
 Answer handle_watch(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());
   auto asked = read_watch(target, request.fields);

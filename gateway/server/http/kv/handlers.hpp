@@ -6,7 +6,6 @@
 namespace dkv::http {
 
 Answer handle_scan(const Context& context, const Request& request, const Target& target);
-Answer handle_delete_range(const Context& context, const Request& request, const Target& target);
 Answer handle_watch(const Context& context, const Request& request, const Target& target);
 
 }  // namespace dkv::http

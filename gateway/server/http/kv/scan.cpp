@@ -6,6 +6,7 @@
 #include "gateway/text/empty_bound.hpp"
 #include "gateway/text/operation_text.hpp"
 #include "messages/limits.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::http {
 
@@ -121,7 +122,8 @@ Result<ScanOptions> read_scan(const Target& target) {
 
 Result<RemoveAsked> read_remove(const Target& target) {
   Parameters parameters;
-  if (const auto added = parameters.add(target.query, {"prefix", "start", "end", "all", "cursor", "ack"});
+  if (const auto added =
+          parameters.add(target.query, {"prefix", "start", "end", "all", "with_queues", "cursor", "ack"});
       !added)
     return added.error();
   RemoveAsked asked;
@@ -129,6 +131,7 @@ Result<RemoveAsked> read_remove(const Target& target) {
   const auto everything = read_confirmation(parameters, "all");
   if (!everything) return everything.error();
   asked.options.everything = *everything;
+  DKV_TRY(asked.options.with_queues, read_confirmation(parameters, "with_queues"));
   const auto given = [&](const std::string& name) {
     return parameters.find(name) != nullptr ? "the parameter '" + name + "'" : "";
   };

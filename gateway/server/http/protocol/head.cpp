@@ -261,6 +261,8 @@ void HeadParser::access_header(std::string_view name, std::string_view value) {
     if (value.find(kWatchCookiePrefix) != value.npos) fields.watch_cookies = value;
   } else if (same_name(name, "Access-Control-Request-Method")) {
     fields.is_preflight = true;
+  } else if (same_name(name, "Pragma")) {
+    fields.has_pragma = true;
   }
 }
 

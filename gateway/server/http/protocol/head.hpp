@@ -20,6 +20,8 @@
 
 namespace dkv::http {
 
+struct DeleteProgress;
+
 struct HeadLimits {
   std::size_t head_bytes = std::size_t{64} << 10;  // all lines together
   std::size_t line_bytes = std::size_t{16} << 10;  // one line; the request line among them
@@ -58,6 +60,7 @@ struct Fields {
   std::optional<std::string_view> fetch_site;  // Sec-Fetch-Site
   std::optional<std::string_view> user_agent;
   bool has_accept_language = false;
+  bool has_pragma = false;
   bool has_lowercase_host = false;  // the header's name, as HAProxy and Envoy write it and no browser does
   bool is_preflight = false;  // it has Access-Control-Request-Method
   bool claims_same_origin = false;  // it has X-Same-Origin
@@ -95,6 +98,8 @@ struct Request {
   std::uint64_t sender = 0;    // see Origin::sender
   Caller caller{};             // set by Api::admit()
   TerraformAction terraform = TerraformAction::none;
+  /// The server keeps what this points to while it repeats the request. Null on the event loop.
+  std::shared_ptr<DeleteProgress>* delete_progress = nullptr;
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
 };

@@ -58,12 +58,20 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
     return begin_key(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::job) return begin_job(request, *target, exchange, connection, output);
+  if (!exchange.repeats_until) exchange.delete_progress.reset();
   if (exchange.may_be_cancelled && !request.is_read()) {
     exchange.repeats_until.reset();
-    refuse_cancelled(connection, output);
+    if (exchange.delete_progress) {
+      const Error why{Errc::unavailable,
+                      "the range delete has stopped, because the client has closed its connection"};
+      append_answer(answer_to(why), false, connection, date_.now(), output);
+    } else {
+      refuse_cancelled(connection, output);
+    }
     return {};
   }
   request.sender = exchange.sender;
+  request.delete_progress = &exchange.delete_progress;
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, exchange, connection, output);
 }
@@ -225,13 +233,18 @@ Responder::Outcome Responder::run_httplib(const Request& request, Exchange& exch
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
   const auto answer_route = [&](const Route* route) {
-    const auto until =
+    auto until =
         std::exchange(exchange.repeats_until, {}).value_or(Clock::now() + shared_.limits.scan_timeout);
     Answer answer = run_handler(route, request);
+    if (answer.has_progressed) {
+      until = Clock::now() + shared_.limits.scan_timeout;
+      exchange.may_be_cancelled = true;  // whoever interrupts a wrong delete expects it to stop
+    }
     if (answer.may_repeat && Clock::now() < until && !shared_.stopping) {
       exchange.repeats_until = until;
       outcome.need = {&shared_.scans, 0};
     } else {
+      exchange.delete_progress.reset();
       outcome.need = find_room(route, request, answer.body.size(), exchange.room);
     }
     if (outcome.need) answer.body.clear();

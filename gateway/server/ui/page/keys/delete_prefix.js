@@ -1,5 +1,5 @@
 // Deletes all keys with a prefix, after showing how many there are. Queues are left alone.
-// A range delete could not spare one that gets its first job meanwhile, so the keys are listed, and then deleted by name.
+// A range delete would take a queue that the prefix names, so the keys are listed, and then deleted by name.
 
 import { showKey } from "../bytes.js";
 import { confirmAction, toast } from "../dialog.js";
