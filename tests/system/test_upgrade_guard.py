@@ -11,7 +11,7 @@ import msgpack
 import zmq
 from distrikv.protocol import TYPE_ERROR, TYPE_STATUS, VERSION
 from nodes import PATIENCE_S, Cluster, eventually
-from released_data import NODES, RELOCATABLE, ReleasedDataTest, expected_records, files_in, records_of, stored_format
+from released_data import NODES, RELOCATABLE, ReleasedDataTest, expected_records, files_in, in_own_network, records_of, stored_format
 
 # Recorded from the released programs, less their shards.
 STATUS_FIELDS_KNOWN = {"0.4.0": 6, "0.8.0": 8}
@@ -51,32 +51,40 @@ def old_node(cluster: Cluster, node: str, release: str, name: str = "") -> Itera
             thread.join()
 
 
-def warning_about(cluster: Cluster, node: str) -> str:
-    return f"waiting for the nodes of releases before 0.9.0 to stop: node {node} at {cluster.rpc(node)} runs 0.4.0."
+def warning_about(cluster: Cluster, node: str, release: str = "0.4.0") -> str:
+    return f"waiting for the nodes of releases before 0.9.0 to stop: node {node} at {cluster.rpc(node)} runs {release}."
 
 
 class Guard(ReleasedDataTest):
-    def expect_upgrade(self, cluster: Cluster) -> None:
+    def expect_upgrade(self, cluster: Cluster, commit: str = RELOCATABLE) -> None:
         """Once the old node-3 has stopped."""
         eventually(lambda: stored_format(cluster, "node-1") == 9, "the majority raises the format")
         cluster.start("node-3")
         cluster.wait_healthy()
-        self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE))
+        self.assertEqual(records_of(cluster, "node-1"), expected_records(commit))
 
-    def test_a_new_node_names_an_old_one_and_changes_no_file_until_it_stops(self) -> None:
-        cluster = self.unpacked(RELOCATABLE)
+    def expect_wait(self, commit: str, release: str) -> None:
+        cluster = self.unpacked(commit)
         cluster.prepares_starts, cluster.options = False, ["--insecure"]  # --init would write a file
         before = {node: files_in(cluster.data(node)) for node in NODES[:2]}
-        with old_node(cluster, "node-3", "0.4.0"):
+        warning = warning_about(cluster, "node-3", release)
+        with old_node(cluster, "node-3", release):
             cluster.start(*before)
             for node in before:
-                self.wait_for_line(cluster, node, warning_about(cluster, "node-3"))
+                self.wait_for_line(cluster, node, warning)
             time.sleep(WATCHED_S)
             for node, files in before.items():
                 self.assertEqual(files_in(cluster.data(node)), files)
                 self.assertRaises(ConnectionRefusedError, cluster.http, node, "GET", "/healthz")
-                self.assert_logged_times(cluster, node, warning_about(cluster, "node-3"), 1)
-        self.expect_upgrade(cluster)
+                self.assert_logged_times(cluster, node, warning, 1)
+        self.expect_upgrade(cluster, commit)
+
+    def test_a_new_node_names_an_old_one_and_changes_no_file_until_it_stops(self) -> None:
+        self.expect_wait(RELOCATABLE, "0.4.0")
+
+    @in_own_network
+    def test_it_also_waits_if_the_old_folder_has_format_9(self) -> None:
+        self.expect_wait("7fdb8f0", "0.8.0")
 
     def test_an_old_node_of_another_cluster_at_a_dead_nodes_address_delays_nothing(self) -> None:
         cluster = self.unpacked(RELOCATABLE)
@@ -119,6 +127,6 @@ class Guard(ReleasedDataTest):
             eventually(lambda: outdated() == ["Node c runs an unsupported release: one before 0.9.0."], "status names c")
             cluster.stop("b")
             cluster.start("b")
-            cluster.wait_ready("b")  # the guard is only for older formats
+            cluster.wait_ready("b")  # an ordinary restart asks nobody
         with old_node(cluster, "c", "0.8.0"):
             eventually(lambda: outdated() == ["Node c runs an unsupported release: 0.8.0."], "status names its release")

@@ -52,6 +52,8 @@ bool is_confined_to_loopback(const DaemonOptions& options) {
          (is_new_folder(options.data) || text_or_empty(options.data + kExposureFile) == kNeverExposed);
 }
 
+bool has_exposure_record(const std::string& data) { return !text_or_empty(data + kExposureFile).empty(); }
+
 Result<void> record_exposure(const std::string& data, bool is_open) {
   const std::string recorded = text_or_empty(data + kExposureFile);
   if (recorded == kExposed || (!is_open && !recorded.empty())) return {};

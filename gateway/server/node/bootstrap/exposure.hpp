@@ -19,6 +19,9 @@ bool is_new_folder(const std::string& data);
 /// Whether the node must not listen beyond loopback.
 bool is_confined_to_loopback(const DaemonOptions& options);
 
+/// Whether a node of 0.9.0 or later has served from this folder.
+bool has_exposure_record(const std::string& data);
+
 /// Call it with the folder's lock, before the node serves. `is_open`: beyond loopback, and without
 /// authentication. A folder that has been open stays so.
 Result<void> record_exposure(const std::string& data, bool is_open);

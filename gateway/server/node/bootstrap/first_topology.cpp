@@ -7,6 +7,7 @@
 #include "gateway/common/folder/data_folder.hpp"
 #include "gateway/common/folder/saved_state.hpp"
 #include "gateway/server/node/bootstrap/discovery.hpp"
+#include "gateway/server/node/bootstrap/exposure.hpp"
 #include "gateway/server/node/bootstrap/founding.hpp"
 #include "gateway/server/node/bootstrap/initial_hosts.hpp"
 #include "gateway/server/node/bootstrap/new_clients.hpp"
@@ -275,7 +276,8 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   first.address = *address;
   if (saved->newest()) warn_of_kept_addresses(*saved->newest(), topology, sources);
   const Topology& newest = saved->newest() && !topology.format_9 ? *saved->newest() : topology;
-  if (newest.change != 0 && !newest.format_9)
+  const bool is_from_old_release = saved->newest() && !has_exposure_record(sources.options.data);
+  if (newest.change != 0 && (!newest.format_9 || is_from_old_release))
     OldNodeGuard(
         sources.security, self->name, [&] { return first.topology; }, sources.listen.warn)
         .await_stop();

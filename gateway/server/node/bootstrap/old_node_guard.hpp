@@ -1,6 +1,6 @@
-// U2: a node raises its cluster's topology format only while no node of an unsupported release is running.
-// Such a node would go on serving with a topology that no longer changes. The peer port does not tell
-// releases apart, so the guard asks every node over rpc.
+// A node upgrades a data folder of an unsupported release, and raises its cluster's topology format (U2),
+// only while no node of such a release is running. That node would go on serving with a topology that no
+// longer changes. The peer port does not tell releases apart, so the guard asks every node over rpc.
 #pragma once
 
 #include <chrono>
