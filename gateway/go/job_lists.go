@@ -113,7 +113,11 @@ func (q *Queue) eachJob(ctx context.Context, first request, visit func(*listedJo
 }
 
 func (q *Queue) eachPage(ctx context.Context, first request, visit func(*jobPageJSON) error) error {
-	for r := first; ; {
+	r := first
+	if r.method != http.MethodGet {
+		r.query.add("cursor", firstCursor)
+	}
+	for {
 		var page jobPageJSON
 		err := q.send(ctx, r, func(answer *reply) error { return readJSON(answer, &page) })
 		if err == nil {

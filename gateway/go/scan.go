@@ -48,7 +48,7 @@ func OnSparedQueue(report func(name string)) Option {
 	return newOption("OnSparedQueue", kindOnSparedQueue, func(o *options) { o.onSparedQueue = report })
 }
 
-// firstCursor is the lowest key. Without a cursor, a range delete answers only at its end, which may be after the timeout.
+// firstCursor is the lowest key. Without a cursor, a change to many keys answers only at its end, which may be after the timeout.
 const firstCursor = "00"
 
 // A Scanner reads a range page by page. It needs no closing, and is not safe for concurrent use.

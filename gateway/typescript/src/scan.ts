@@ -37,8 +37,8 @@ interface Page {
   cursor?: string;
 }
 
-/** The lowest key. Without a cursor, a range delete answers only at its end, which may be after the timeout. */
-const FIRST_CURSOR = "00";
+/** The lowest key. Without a cursor, a change to many keys answers only at its end, which may be after the timeout. */
+export const FIRST_CURSOR = "00";
 
 async function* pages(nodes: Nodes, field: keyof Page, prefix: Bytes, more: Query, options: Range & ReadOptions): AsyncGenerator<Page, void> {
   const query = { prefix: checkedBytes("prefix", prefix).length > 0 ? prefix : undefined, start: options.start, end: options.end,

@@ -7,24 +7,12 @@
 #include "gateway/common/json/scan_page.hpp"
 #include "gateway/server/http/kv/scan.hpp"
 #include "gateway/server/http/protocol/conditions.hpp"
+#include "gateway/server/http/protocol/released_clients.hpp"
 #include "gateway/text/queue_keys.hpp"
 
 namespace dkv::http {
 
 namespace {
-
-// The Go and TypeScript libraries of 0.9.0 follow cursors, but send none at first, and wait for only 10 s.
-// Nothing but their headers tells them from other callers.
-
-/// With its own transport. Go's default transport accepts gzip.
-bool is_released_library(const Fields& fields) {
-  const std::string_view agent = fields.user_agent.value_or("");
-  return agent == "distrikv" || (agent.starts_with("Go-http-client/") && fields.accept_encoding.empty());
-}
-
-/// TypeScript over fetch(), with `cache: "no-store"`. Other programs look the same, so it gets its cursor
-/// with an error status, which it ignores.
-bool may_be_released_library(const Fields& fields) { return fields.has_pragma && fields.has_accept_language; }
 
 void add_deleted_part(DeleteProgress& progress, RemovedKeys part) {
   RemovedKeys& done = progress.done;
@@ -75,7 +63,7 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   const Error unfinished =
       unfinished_delete(progress, {Errc::unavailable, "the range delete has not finished"});
   Answer answer = answer_to(unfinished);
-  if (may_be_released_library(request.fields)) {
+  if (may_be_released_fetch(request.fields)) {  // it takes the cursor whatever the status is
     answer.body = with_error(std::move(json), unfinished);
   } else {
     answer.may_repeat = answer.has_progressed = true;

@@ -5,6 +5,7 @@
 
 #include "gateway/common/json/json_writer.hpp"
 #include "gateway/common/queue/job_requests.hpp"
+#include "gateway/server/http/protocol/released_clients.hpp"
 #include "gateway/server/http/queues/queue_request.hpp"
 #include "messages/try.hpp"
 
@@ -15,14 +16,6 @@ namespace {
 constexpr std::size_t kDeadJobsChangeJsonBytes = 256;
 /// A revival takes up to four operations, with its content type.
 static_assert(4 * kMaxScanItems <= kMaxOperations);
-
-/// The CLI, the libraries and the dashboard follow cursors, but send none at first, and wait for only
-/// seconds. Nothing but their headers tells them from a caller that takes a 200 for the end.
-bool is_paging_client(const Fields& fields) {
-  if (!fields.user_agent) return fields.accept_encoding.empty();  // the CLI and Python
-  return *fields.user_agent == "distrikv" || fields.user_agent->starts_with("Go-http-client/") ||
-         fields.has_accept_language;  // fetch()
-}
 
 /// Revives or drops dead jobs, each page in one atomic batch. It leaves those that have died since it
 /// began, because a revived job may die again at once.
@@ -184,7 +177,9 @@ Result<Answer> change_dead_jobs(const Context& context, const Request& request, 
     return Error{Errc::bad_request, "the parameter 'id' must be a job's id: 24 lowercase hex digits"};
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::put));
   DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
-  const bool takes_cursor = parameters.find("cursor") != nullptr || is_paging_client(request.fields);
+  const bool takes_cursor = parameters.find("cursor") != nullptr || is_released_library(request.fields) ||
+                            may_be_released_fetch(request.fields) ||
+                            may_be_released_queue_client(request.fields);
   return DeadJobsChange(context, request, queue, id, std::move(cursor)).run(takes_cursor);
 }
 

@@ -115,7 +115,7 @@ export async function getJson(path, query = {}, signal) {
 export async function sweep(method, path, query, field, signal, onProgress) {
   let sum = 0;
   /** @type {string | undefined} */
-  let cursor;
+  let cursor = method === "GET" ? undefined : "00"; // without one, a change is answered only at its end
   do {
     const part = await (await request(method, path, { ...query, cursor }, { signal })).json();
     sum += part[field];

@@ -6,6 +6,7 @@ import type { HttpRequest, Nodes, Reply } from "../nodes.js";
 import { jobAdd, type JobOptions } from "../operations.js";
 import { checkedOptions, NO_OPTIONS } from "../options.js";
 import { withReservedRequest } from "../request_limit.js";
+import { FIRST_CURSOR } from "../scan.js";
 import { durationText } from "../time.js";
 import { contentTypeOf, isMissing, waitFor } from "../wait.js";
 import type { Adds } from "./adds.js";
@@ -143,7 +144,7 @@ export class JobQueue {
 
   async *#pages(route: QueueRoute, method: HttpRequest["method"], query: Query, options: CallOptions): AsyncGenerator<Page, void> {
     checkedOptions("call", options);
-    let cursor: string | undefined;
+    let cursor = method === "GET" ? undefined : FIRST_CURSOR;
     do {
       const reply = await this.#ask(route, { method, query: { ...query, cursor } }, options);
       if (isMissing(reply)) return;
