@@ -57,7 +57,7 @@ std::string with_queue_parameter(const std::string& target, const std::string& p
 Result<void> for_each_queue_page(QueueNodes& nodes, QueueRequest request,
                                  const std::function<Result<void>(Json&)>& visit) {
   const std::string next = with_queue_parameter(request.target, "cursor=");
-  if (request.method != "GET") request.target = next + "00";
+  if (std::string_view(request.method) != "GET") request.target = next + "00";
   while (true) {
     DKV_TRY(Json page, object_in(nodes.send(request)));
     if (auto visited = visit(page); !visited || !page["cursor"].is_string()) return visited;
