@@ -87,15 +87,13 @@ TEST_F(Plan, RaisesEpochsOnceAndKeepsTheLayout) {
 
 TEST_F(Plan, NoNodesIdIsUsedTwice) {
   std::vector<NodeId> ids;
-  for (int i = 0; i < 4; ++i) {
+  for (int i = 0; i < 70; ++i) {  // more than the topology remembers
     if (i == 2) now_.version = kFirstRaisedVersion;
     ASSERT_TRUE(carry_out(node(ControlAction::add_node, "pune", "127.0.0.3")));
     ids.push_back(now_.find_node("pune")->id);
     ASSERT_TRUE(carry_out(node(ControlAction::remove_node, "pune")));
   }
-  EXPECT_LT(ids[0], ids[1]);
-  EXPECT_LT(ids[1], ids[2]);
-  EXPECT_LT(ids[2], ids[3]);
+  for (std::size_t i = 1; i < ids.size(); ++i) EXPECT_LT(ids[i - 1], ids[i]);
 }
 
 TEST_F(Plan, ANodeGoesOnceOthersHaveAllThatItHad) {

@@ -3,6 +3,7 @@
 
 #include "gateway/client/client.hpp"
 #include "tests/gateway/client/fake_node.hpp"
+#include "topology/clock_version.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::test {
@@ -136,6 +137,21 @@ TEST_F(ClusterChange, KeeperFoldersIdentifyTheCluster) {
   EXPECT_EQ(membership_of({2, 10, known.keepers}, known), Membership::foreign);
   EXPECT_EQ(membership_of(kept_by(4, 8, 1), known), Membership::unconfirmed);
   EXPECT_EQ(membership_of({1, 1}, known), Membership::unconfirmed);
+}
+
+TEST(FoundingVersion, RisesWithTheTimeAndNeverLooksLikeARebuild) {
+  constexpr std::uint64_t kCounted = 4'000;  // by either cluster since
+  const auto founded = [](std::chrono::microseconds time, std::uint64_t folder, std::uint64_t counted) {
+    return Lineage{1, founding_version(time) + counted, {{NodeId{1}, folder, 1}}};
+  };
+  for (auto first = 1'800'000'000'000ms; first < 1'800'000'001'100ms; first += 97ms) {
+    for (auto second = first + 1ms; second < first + 110s; second += 97ms) {
+      ASSERT_GT(founding_version(second), founding_version(first));
+      ASSERT_EQ(membership_of(founded(second, 8, kCounted), founded(first, 7, 0)), Membership::foreign);
+      ASSERT_EQ(membership_of(founded(second, 8, 0), founded(first, 7, kCounted)), Membership::foreign);
+    }
+  }
+  for (const auto wrong : {-1s, 0s, 8'000'000'000s}) EXPECT_EQ(founding_version(wrong), kFirstRaisedVersion);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "tests/sim/runs/life.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
+#include "topology/clock_version.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::sim {
@@ -135,6 +136,21 @@ void raised_epochs_lose_nothing(FailoverCluster& cluster) {
     cluster.put_new_key();
     cluster.run_for(300ms);
   }
+}
+
+/// Each reading of a clock is an hour earlier than the last, so rival founders propose different versions.
+void new_cluster_begins_raised(FailoverCluster& cluster) {
+  constexpr Duration kLatest = 500'000h;
+  cluster.world().start_options().unix_time = [time = std::make_shared<Duration>(kLatest)] {
+    return *time -= 1h;
+  };
+  settle(cluster);
+  const Epoch first = cluster.newest_of(kShard).epoch;
+  if (first.value < founding_version(499'000h)) cluster.violated("a new cluster can repeat earlier versions");
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+  cluster.put_new_key();
+  cluster.run_for(300ms);
 }
 
 /// `verify --repair` replaces an in-sync replica. Its primary crashes before, during or after each step.
@@ -278,6 +294,8 @@ const std::vector<Scenario>& command_scenarios() {
       {"cut-off-node-finds-new-keeper", cut_off_node_finds_new_keeper, 2, StoreKind::lmdb, 1},
       {"raised-epochs-lose-nothing", raised_epochs_lose_nothing},
       {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
+      {"new-cluster-begins-raised", new_cluster_begins_raised},
+      {"new-volatile-shard-begins-raised", new_cluster_begins_raised, 2, StoreKind::memory},
       {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
       {"damaged-copy-confirms-no-removal", damaged_copy_confirms_no_removal},
       {"unnoticed-damage-stops-a-removal", unnoticed_damage_stops_a_removal},
