@@ -26,6 +26,7 @@ class PlanDraw {
     draw_forks();
     draw_faults();
     draw_workloads();
+    options_.begins_raised = !options_.upgraded && pick("a raised first version", 50);
     if (plan_.topology == three_copy_topology && !plan_.has(Fault::command) && !options_.upgraded)
       plan_.write_copies = 2;
     return {plan_, summary_};

@@ -74,6 +74,7 @@ void Life::run(std::function<void(NodeId)> cause_fault) {
   }
   if (options_.slow_reads) world_.slow_reads(2ms);
   if (options_.upgraded) world_.imitate_old_release();
+  if (options_.begins_raised) world_.start_options().unix_time = [] { return Duration(500'000h); };
   world_.start_all();
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();

@@ -32,6 +32,7 @@ struct FailoverOptions {
   bool upgraded = false;      // it begins with the data of an earlier release, until Fault::upgrade
   bool leases = false;        // with clients who use leases, locks and waits
   bool prints_log = false;
+  bool begins_raised = false;  // its first version stands for the time, as outside the simulator (B11)
 };
 
 class Life {
