@@ -37,7 +37,7 @@ class Undo final : EarlierState {
     const bool is_repeat = receipts_.is_finished(id_);
     if (is_repeat && has_work && !may_repeat_) {
       const std::string refusal =
-          "this undo has finished before, so these are later changes of clients. To take them back too, add "
+          "this undo has finished before, and these keys have changed since. To take that back too, add "
           "--again";
       if (!job_.settings.is_dry_run) return Error{Errc::bad_request, refusal + "; nothing was written"};
       restore_.check().add("already_undone", refusal);
