@@ -28,6 +28,11 @@ Finding shortage_problem(const ClusterView& view, const ShardInfo& shard, const 
                   .subject = {.shard = shard.name},
                   .what = describe_copy(server.name, primary) + ": " + primary.problem + ".",
                   .impact = {"Reads continue."}};
+  // With a minimum of two, every added shard begins like this.
+  if (view.slots_of(shard.id) == 0) {
+    finding.code = FindingCode::new_shard_unavailable;
+    finding.impact = {"No key is affected."};
+  }
   std::vector<std::string> running;
   for (const NodeId node : shard.replicas) {
     if (view.answers_at(node) && !contains(shard.in_sync, node)) running.push_back(view.name_of(node));

@@ -138,6 +138,17 @@ class Diagnose : public ::testing::Test {
   ClusterView view_;
 };
 
+TEST_F(Diagnose, TooFewCopiesAreCriticalOnlyInAShardWithSlots) {
+  topology_.shards[1].in_sync.clear();
+  const auto critical_findings = [&] {
+    look("");
+    return std::ranges::count(diagnose(view_, 0).findings, Severity::critical, &Finding::severity);
+  };
+  EXPECT_EQ(critical_findings(), 1);
+  std::ranges::fill(topology_.slots, topology_.shards[0].id);
+  EXPECT_EQ(critical_findings(), 0);
+}
+
 TEST_F(Diagnose, ADeadNodeAndItsFillingStandInAreOneProblem) {
   topology_.shards[0].replicas.push_back(id('d'));
   topology_.shards[0].stand_ins = {{id('d'), id('c')}};
