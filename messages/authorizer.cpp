@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "messages/restore_marker_key.hpp"
+
 namespace dkv {
 
 namespace {
@@ -22,6 +24,12 @@ Result<void> require_any_write_grant(const Caller& caller) {
   return require_grant(caller, Access::write, "any key", [](const std::string&) { return true; });
 }
 
+/// Every user may learn whether a restore is incomplete, or an export could pass for whole.
+bool asks_whether_restoring(const Operation& operation) {
+  return operation.code == OpCode::check && operation.condition.kind == Condition::Kind::exists &&
+         !operation.is_prefix && operation.key == kRestoreMarkerKey;
+}
+
 }  // namespace
 
 Result<void> authorize(const Caller& caller, UserRole role) {
@@ -32,6 +40,7 @@ Result<void> authorize(const Caller& caller, UserRole role) {
 
 Result<void> authorize(const Caller& caller, const Operation& operation) {
   if (is_on_lease(operation.code)) return require_any_write_grant(caller);  // the port has set its owner
+  if (asks_whether_restoring(operation)) return {};
   return require_grant(caller, writes(operation) ? Access::write : Access::read,
                        operation.is_prefix ? "this whole prefix" : "this key",
                        [&](const std::string& prefix) { return operation.key.starts_with(prefix); });

@@ -237,22 +237,24 @@ class SecurityTest(SystemTest):
         shutil.copy(other.credentials_folder / "ca.pem", installed)
         expect_problems("the previous credentials remain in use")
 
-    def test_a_monitors_status_and_a_users_topology_show_and_export_are_no_refusals(self):
+    def test_a_monitors_status_and_a_users_topology_show_are_no_refusals(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
         self.succeeds(cluster.cli("import", text='{"key":"k","value":"v"}\n'))
         monitor, user = self.add_user(cluster, "eye", "--role=monitor"), self.add_user(cluster, "app", "--read=app/")
         self.succeeds(cluster.cli("set", ".distrikv-restore", '{"point":2}'))
         self.assertNotIn("is unfinished", self.succeeds(cluster.cli("status", credentials=monitor)))
         self.assertIn("s1", self.succeeds(cluster.cli("topology", "show", "--json", credentials=user)))
-        self.succeeds(cluster.cli("export", "app/", credentials=user))
+        self.refused(cluster.cli("export", "app/", credentials=user), 2, "restore")
         self.assertEqual(cluster.metric("a", "distrikv_access_refusals_total"), 0)
         self.assertNotIn("audit: refused", cluster.log("a"))
 
-        for credentials, key in (monitor, "k"), (user, ".distrikv-other"):
+        for credentials, key in (monitor, "k"), (user, ".distrikv-restore"):
             self.assertIn("forbidden", cluster.cli("get", key, credentials=credentials).stderr)
         self.assertEqual(cluster.metric("a", "distrikv_access_refusals_total"), 2)
         self.succeeds(cluster.cli("user", "grant", "eye", "--read=.distrikv-"))
         self.assertIn("is unfinished", self.succeeds(cluster.cli("status", credentials=monitor)))
+        self.succeeds(cluster.cli("del", ".distrikv-restore"))
+        self.assertEqual(cluster.cli("export", "app/", credentials=user).stderr, "")
 
     def test_the_audit_log_has_every_command_and_range_delete_at_any_log_level(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"], start=False, secure=True)

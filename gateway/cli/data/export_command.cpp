@@ -32,14 +32,14 @@ namespace dkv::cli {
 namespace {
 
 /// It has a client of its own, because a long --timeout is not for a shard that the export may not need.
-/// False for a user who may not read the marker: a restore adds the backup's users last.
+/// Every user may check that the marker exists, except at a node of 0.9.0.
 Result<bool> has_restore_marker(const GlobalOptions& options) {
   DKV_TRY(auto connection, client_options(options));
   connection.deadline = std::min<std::chrono::milliseconds>(connection.deadline, kDefaultTimeout);
-  const auto found = Client(connection).get(kRestoreMarkerKey);
-  if (found || found.error().code == Errc::not_found || found.error().code == Errc::forbidden)
-    return found.has_value();
-  return found.error();
+  const Operation check{OpCode::check, kRestoreMarkerKey, {}, false, {Condition::Kind::exists}};
+  const OperationResult found = Client(connection).execute({&check, 1}).front();
+  if (found.code == Errc::ok || found.code == Errc::condition_failed) return found.code == Errc::ok;
+  return Error{found.code, found.message};
 }
 
 class ExportCommand final : public Command {

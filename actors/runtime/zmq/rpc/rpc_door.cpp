@@ -33,12 +33,12 @@ std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& 
   return {bytes, std::move(kept)};
 }
 
-/// `status` and `export` look for an unfinished restore, and cannot know whether their user may read that key.
-bool is_look_at_marker(const rpc::Request& request, const Error& refusal) {
-  if (refusal.code != Errc::forbidden) return false;
+/// `distrikv status` looks for an unfinished restore, and cannot know whether its user may read that key.
+bool is_monitors_look_at_marker(const rpc::Request& request) {
   if (request.type != rpc::Type::operations || request.operations.size() != 1) return false;
   const Operation& operation = request.operations.front();
-  return operation.code == OpCode::get && !operation.is_prefix && operation.key == kRestoreMarkerKey;
+  return operation.code == OpCode::get && !operation.is_prefix && operation.key == kRestoreMarkerKey &&
+         authorize(request.caller, UserRole::monitor).has_value();
 }
 
 /// `distrikv topology show` asks for the details that need a role, and does without them if it is refused.
@@ -176,7 +176,7 @@ Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t
   }
   if (const auto allowed = authorize(request.caller, request); !allowed) {
     const std::string command = request.control ? ": " + command_line_of(*request.control) : "";
-    if (!is_look_at_marker(request, allowed.error()) && !is_look_at_whole_topology(request))
+    if (!is_monitors_look_at_marker(request) && !is_look_at_whole_topology(request))
       access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
     if (!access.is_current(request.caller))
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
