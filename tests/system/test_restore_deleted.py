@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import time
 import unittest.mock
@@ -39,6 +40,18 @@ class Deleted(safety.RestoreTest):
         commands = [one["command"] for one in json.loads(self.succeeds(done))["restores"]]
         self.assertEqual(re.findall("(?m)^  (.*)", done.stderr), commands)
         return commands
+
+    def test_history_says_how_deleted_queues_return(self):
+        self.start()
+        self.client.put("k/key", "1")
+        self.succeeds(self.nodes.cli("queue", "add", "k/mail", "job"))
+        self.point()
+        self.delete_all()
+        self.point()
+        plain, with_queues, *_ = self.advice("--prefix", "k/")
+        self.assertEqual(with_queues.replace(" --with-queues", ""), plain)
+        self.succeeds(self.nodes.cli(*shlex.split(with_queues)[1:], "--yes"))
+        self.assertEqual(self.nodes.http("a", "GET", "/v1/queues/k/mail").json()["ready"], 1)
 
     def test_keys_return_with_their_last_values_and_types(self):
         self.start(secure=True)

@@ -1,6 +1,7 @@
 // `distrikv history`. It holds no lock on the folder while it prints.
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <unistd.h>
 #include <utility>
 
@@ -17,6 +18,7 @@
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/recovery/backup/folder/point_times.hpp"
+#include "gateway/text/queue_keys.hpp"
 
 namespace dkv::cli {
 
@@ -111,14 +113,16 @@ class HistoryCommand final : public Command {
     std::vector<RestoreAdvice> advice;
     if (key_option_.is_given()) return advice;
     const auto time_of = [&](std::size_t point) { return backup::utc_text(points_[point].time_ms); };
-    const auto add = [&](const std::string& text, backup::IntervalRange window) {
-      advice.push_back({text, restore_command(points_[window.first], points_[window.end], options)});
+    const auto add = [&](const std::string& text, backup::IntervalRange window, bool with_queues = false) {
+      advice.push_back({text, restore_command(points_[window.first], points_[window.end], with_queues, options)});
     };
     const auto job = summary_->delete_window();
     if (job) {
       add("To bring back the keys of " + summary_->describe_deletes(*job) + ", from " + time_of(job->first) +
               " to " + time_of(job->end),
           *job);
+      if (queue_deletes_.lower_bound(job->first) != queue_deletes_.lower_bound(job->end))
+        add("That leaves out job queues. If they were deleted too, and finished jobs may run again", *job, true);
     }
     const auto gap = summary_->last_gap();
     if (gap && job && gap->end == job->first)
@@ -131,12 +135,13 @@ class HistoryCommand final : public Command {
     return advice;
   }
 
-  std::string restore_command(backup::PointInfo first, backup::PointInfo last,
+  std::string restore_command(backup::PointInfo first, backup::PointInfo last, bool with_queues,
                               const GlobalOptions& options) const {
     std::string words = "restore " + quoted_for_shell(folder_.starts_with('-') ? "./" + folder_ : folder_);
     const std::string option = key_.starts_with('-') ? " --prefix=" : " --prefix ";
     words += key_.empty() ? " --everything" : option + quoted_for_shell(key_);
     words += " --point " + std::to_string(first.number) + " --deleted";
+    if (with_queues) words += " --with-queues";
     // The time of a misdated point would be refused.
     if (last.time_ms <= unix_time_ms() + backup::kClockToleranceMs)
       words += " --until " + backup::utc_text(last.time_ms);
@@ -224,6 +229,8 @@ class HistoryCommand final : public Command {
         ++changes_;
         if (!summary_) return write(format_.change(interval, change));
         summary_->add_change(reached_, change);
+        if (change.kind == backup::LoggedChange::Kind::remove && QueueRule{key_}.spares(change.record.key))
+          queue_deletes_.insert(reached_);
         return Result<void>();
       });
       if (!gaps) return gaps.error();
@@ -299,6 +306,7 @@ class HistoryCommand final : public Command {
   std::uint64_t changes_ = 0;
   std::uint64_t gaps_ = 0;
   std::optional<HistorySummary> summary_;
+  std::set<std::size_t> queue_deletes_;  // the intervals with deletes that a restore would leave out
   std::optional<ProgressMeter> meter_;
 };
 
