@@ -194,7 +194,7 @@ class Commands(HealingTest):
         self.assertIn("the removal of c cannot finish", self.await_problems("c")["problems"][0].lower())
         self.nodes.join("f", "a")
         self.nodes.wait_ready("f")
-        self.order("node remove c")
+        self.order("node remove c --if-exists")  # the cluster may have finished it
         self.await_text("All is well")
         self.check_records()
 

@@ -50,7 +50,8 @@ class RoundTripTest(SystemTest):
 
     def export_from_each_source(self, *selections: list[str]) -> list[list[subprocess.CompletedProcess[bytes]]]:
         """For each selection, its exports from the cluster, with --live, from a backup and from the data folder."""
-        self.output("backup", self.backup, "--full-speed")
+        is_incomplete = self.run_cli("get", MARKER).returncode == 0
+        self.assertEqual(self.run_cli("backup", self.backup, "--full-speed").returncode, int(is_incomplete))
         exports = [[self.run_cli("export", *selection, *source) for source in ([], ["--live"], ["--from", self.backup])] for selection in selections]
         self.nodes.stop("a")
         for selection, done in zip(selections, exports):
