@@ -114,7 +114,8 @@ class HistoryCommand final : public Command {
     if (key_option_.is_given()) return advice;
     const auto time_of = [&](std::size_t point) { return backup::utc_text(points_[point].time_ms); };
     const auto add = [&](const std::string& text, backup::IntervalRange window, bool with_queues = false) {
-      advice.push_back({text, restore_command(points_[window.first], points_[window.end], with_queues, options)});
+      advice.push_back(
+          {text, restore_command(points_[window.first], points_[window.end], with_queues, options)});
     };
     const auto job = summary_->delete_window();
     if (job) {
@@ -122,7 +123,8 @@ class HistoryCommand final : public Command {
               " to " + time_of(job->end),
           *job);
       if (queue_deletes_.lower_bound(job->first) != queue_deletes_.lower_bound(job->end))
-        add("That leaves out job queues. If they were deleted too, and finished jobs may run again", *job, true);
+        add("That leaves out job queues. If they were deleted too, and finished jobs may run again", *job,
+            true);
     }
     const auto gap = summary_->last_gap();
     if (gap && job && gap->end == job->first)
