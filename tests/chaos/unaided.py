@@ -48,8 +48,9 @@ def finish_changes(cluster: Machines, commands: Commands) -> None:
     if topology["moves"] and not topology["move_rate"]:
         lines.append("rebalance --resume")
     blocked = {finding["subject"].get("node") for finding in cluster.findings("removal_blocked")}
-    lines += [f"node add {node} --host {cluster.hosts[node]}" if node in blocked else f"node remove {node}" for node in topology["leaving"]]
-    lines += [f"shard remove {shard['name']}" for shard in topology["shards"] if not shard["weight"]]
+    lines += [f"node add {node} --host {cluster.hosts[node]}" if node in blocked else f"node remove {node} --if-exists"
+              for node in topology["leaving"]]
+    lines += [f"shard remove {shard['name']} --if-exists" for shard in topology["shards"] if not shard["weight"]]
     for line in lines:
         commands.run(line, COMMAND_S)
     retire_stand_ins(cluster, commands)

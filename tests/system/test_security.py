@@ -244,7 +244,7 @@ class SecurityTest(SystemTest):
         self.succeeds(cluster.cli("set", ".distrikv-restore", '{"point":2}'))
         self.assertNotIn("is unfinished", self.succeeds(cluster.cli("status", credentials=monitor)))
         self.assertIn("s1", self.succeeds(cluster.cli("topology", "show", "--json", credentials=user)))
-        self.refused(cluster.cli("export", "app/", credentials=user), 2, "restore")
+        self.assertIn("export --allow-partial", cluster.cli("export", "app/", credentials=user).stderr)
         self.assertEqual(cluster.metric("a", "distrikv_access_refusals_total"), 0)
         self.assertNotIn("audit: refused", cluster.log("a"))
 
