@@ -300,7 +300,7 @@ func TestDeadJobsFollowTheCursor(t *testing.T) {
 			answer(200, body)(w, r)
 		}
 	}
-	node := newFakeNode(t, page("", `{"revived":2,"cursor":"a"}`), page("a", `{"revived":3,"cursor":"b"}`), page("b", `{"revived":1}`))
+	node := newFakeNode(t, page("00", `{"revived":2,"cursor":"a"}`), page("a", `{"revived":3,"cursor":"b"}`), page("b", `{"revived":1}`))
 	equal(t, must(newClient(t, distrikv.Config{}, node.URL).Queue("q").ReviveAll(ctx)), 6)
 }
 

@@ -242,7 +242,8 @@ class Tools(Recipes):
         (self.work / "report.pdf").write_bytes(report)
         upload, download = self.lines("curl").splitlines()
         resume = download.replace(*re.search("replace `(.*?)` with `(.*?)`", MANUAL).groups())
-        output = self.shell(upload, download, "cmp report.pdf copy.pdf; printf begun >copy.pdf", resume, "cp copy.pdf resumed.pdf",
+        set_etag = re.search("download, set `(.*?)`", MANUAL)[1]
+        output = self.shell(upload, download, set_etag, "cmp report.pdf copy.pdf; printf begun >copy.pdf", resume, "cp copy.pdf resumed.pdf",
                             "printf begun >copy.pdf", upload, f"if {resume}; then exit 1; fi")
         self.assertTrue((self.work / "resumed.pdf").read_bytes() == b"begun" + report[5:])
         self.assertIn("error: 412", output)
