@@ -168,6 +168,7 @@ Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {
   }
   if (refuses_all) return *refuses_all;
   if (options.prefix.find("}.queue/") == std::string::npos) return page;
+  if (options.session) options.session->take({0, {{ShardId{1}, {Epoch{4}, Seq{seq_}}}}});
   ScanResult found;
   const KeyRange range = range_of(options);
   for (auto one = records_.lower_bound(range.low); one != records_.lower_bound(range.high); ++one) {
