@@ -16,8 +16,6 @@ const (
 	minProbeInterval = 100 * time.Millisecond
 	// While a probe has been unanswered for this long, the other nodes are preferred.
 	lateProbe = 50 * time.Millisecond
-	// A probe that fails later may have met a transport's timeout, which is all that ends it on a stalled link.
-	slowestRefusal = 500 * time.Millisecond
 )
 
 type node struct {
@@ -239,7 +237,7 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 		if answered {
 			s.answeredProbes++
 		}
-		isRefusal := time.Since(n.probedAt) < slowestRefusal
+		isRefusal := time.Since(n.probedAt) < earlyAttempt // on a stalled link, only a timeout ends it
 		n.failedAlone = !answered && (isRefusal || s.answeredProbes != answeredBefore)
 		n.silent, n.probing, n.probedAt = !answered, false, time.Now()
 	}()
