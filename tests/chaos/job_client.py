@@ -142,7 +142,7 @@ def work_in_batches(queue: str, choice: random.Random) -> None:
     while jobs:
         done = {}
         for job in jobs:
-            if not run_job(held := held_of(job["value"], job["try"], job["receipt"]), job["receipt"], choice, True):
+            if not run_job(held := held_of(job["value"], job["try"], job["receipt"]), job["receipt"], choice):
                 continue
             if held["job"].endswith(PLAIN):
                 done[job["receipt"]] = held
