@@ -72,7 +72,7 @@ class CoordinationLoad:
         self._steady = until_done(lambda: self._client.lease(STEADY_TTL_S), "a lease is granted")
         for key in STEADY:
             until_done(lambda: self._client.put(key, "here", lease=self._steady), "a key is attached")
-        self.steady_since = time.monotonic()
+        self.steady_since, self._steady_until = time.monotonic(), float("inf")
         self._waits: dict[str, Wait] = {
             "python": lambda version: self._wait_for_key(reader, version),
             "asyncio prefix": lambda etag: self._wait_for_prefix(bridge, etag),
@@ -203,6 +203,7 @@ class CoordinationLoad:
             thread.join()
         if lost := [key for key in STEADY if until_done(lambda: self._client.get(key), "a key is read") is None]:
             self._journal.violation("lease", f"a lease that was renewed all the time has lost {lost}")
+        self._steady_until = time.monotonic()
         until_done(self._steady.revoke, "the lease is revoked")
         eventually(lambda: attempt(lambda: self._client.count(LEASED) + self._client.count(LOCK)) == [0],
                    "the keys of all ended leases are gone", 30)
@@ -216,6 +217,6 @@ class CoordinationLoad:
         """A restore drops leases, and gives their keys the full TTL. The cut was taken after `earliest`."""
         problems = [f"{key!r} has outlived its lease for good" for key, record in records.items()
                     if key.decode().startswith((LEASED, LOCK)) and not 0 < record.get("ttl_ms", 0) <= STEADY_TTL_S * 1000]
-        if earliest > self.steady_since and aged_s < STEADY_TTL_S / 2:
+        if self.steady_since < earliest < self._steady_until and aged_s < STEADY_TTL_S / 2:
             problems += [f"it lacks the leased key {key}" for key in STEADY if key.encode() not in records]
         return problems
