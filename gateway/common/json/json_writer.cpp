@@ -11,6 +11,7 @@
 #include <tmmintrin.h>
 #endif
 
+#include "gateway/text/epoch_text.hpp"
 #include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
 
@@ -212,7 +213,8 @@ void JsonWriter::bytes(std::string_view name, std::string_view value) {
 void JsonWriter::etag(const Position& version) {
   separate();
   append(R"("etag":"\")");
-  append_number(version.epoch.value);
+  if (static_cast<std::size_t>(end_ - next_) < kMaxEpochDigits) grow(kMaxEpochDigits);
+  next_ = write_epoch(next_, version.epoch);
   append("-");
   append_number(version.seq.value);
   append(R"(\"")");

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "gateway/text/epoch_text.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -60,7 +62,7 @@ EtagText::EtagText(const Position& version) {
   constexpr int kMaxDigits = 20;
   char* next = text_.data();
   *next++ = '"';
-  next = std::to_chars(next, next + kMaxDigits, version.epoch.value).ptr;
+  next = write_epoch(next, version.epoch);
   *next++ = '-';
   next = std::to_chars(next, next + kMaxDigits, version.seq.value).ptr;
   *next++ = '"';
