@@ -14,11 +14,12 @@ LOCK_DEADLINE_MS = 30_000
 READS = "get", "get_many"  # all contenders read the same keys
 # Each release sends these when it connects, or suspects a node.
 PROBES = {"GET /healthz", "GET /v1/topology"}
+STREAM_ROUTE = "GET /v1/stream"  # a proxy may refuse it
 
 
 def routes_of(requests: Iterable[str]) -> set[str]:
     """Reduces lines such as `GET /v1/kv/a?forward=true` to their method and route."""
-    return {re.match(r"\S+ (/v1/\w+|[^?]*)", line)[0] for line in requests} - PROBES
+    return {re.match(r"\S+ (/v1/\w+|[^?]*)", line)[0] for line in requests} - PROBES - {STREAM_ROUTE}
 
 
 class Contender:
