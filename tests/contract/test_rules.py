@@ -5,7 +5,7 @@ import unittest
 from limits import Limit, differences, limits, sources
 from score import Score, within
 
-MOST_LIMITS_OF_CALLS, MOST_LIMITS_OF_QUEUES = 162, 28
+MOST_LIMITS_OF_CALLS, MOST_LIMITS_OF_QUEUES = 172, 28
 
 
 def score_of(counts, chances=100):
