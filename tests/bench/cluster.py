@@ -42,11 +42,13 @@ class Cluster(Group):
     """A context: every node started, every replica in sync. `network`: the first three numbers of the nodes' addresses;
     `options`: of distrikvd."""
 
+    member_type = Member
+
     def __init__(self, folder: Path, programs: Path, shards: dict[str, tuple[str, ...]], failover: str = "standard",
                  network: str | None = None, options: tuple[str, ...] = ()):
         self.folder, self.programs, self.shards, self.failover = folder, programs, shards, failover
         self.options = options
-        self.nodes = {name: Member(self, name, f"{network or own_network()}.{i + 1}") for i, name in enumerate(NAMES)}
+        self.nodes = {name: self.member_type(self, name, f"{network or own_network()}.{i + 1}") for i, name in enumerate(NAMES)}
         super().__init__(folder, list(self.nodes.values()))
 
     def file(self) -> str:

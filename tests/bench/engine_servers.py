@@ -123,8 +123,8 @@ class Ours(Node):
 class OurCluster(Cluster):
     """Three nodes, each with a copy of every shard."""
 
-    def __init__(self, folder: Path, programs: Path, shards: int = len(NAMES)):
-        super().__init__(folder, programs, three_copies(shards))
+    def __init__(self, folder: Path, programs: Path, shards: int = len(NAMES), network: str | None = None):
+        super().__init__(folder, programs, three_copies(shards), network=network)
 
     def __exit__(self, *_: object) -> None:
         if changes := self.log_lines(DROPPING) + self.log_lines(TAKING_OVER):
@@ -181,6 +181,10 @@ class Redis(Peer):
 
     def ask(self, *command: str) -> str:
         return run([self.cli, "-e", "-h", HOST, "-p", str(self.port), *command])
+
+    def has_waitaof(self) -> bool:
+        """Redis 7.2 added it."""
+        return "waitaof" in self.ask("COMMAND", "INFO", "WAITAOF")
 
     def is_ready(self) -> bool:
         try:

@@ -15,13 +15,13 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
 
-from clients import Application, prepare_go, prepare_node, prepare_python
+from client_programs import Application, prepare_go, prepare_node, prepare_python
 from engine_servers import HOST, VALUE_BYTES, OurCluster, Ours, Redis, Valkey, await_checkpoints, version_of
 from idle import undisturbed, watch_others
 from page import Part, add_write, conditions, markdown, warning
 from replicated_redis import ReplicatedRedis
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
-from servers import DIRECT, READY_SECONDS, Failed, Node, machine
+from servers import DIRECT, READY_SECONDS, Failed, Node, http_address, machine
 from session import add_only, conduct, is_quick, parser_of, positive, say
 from tables import aligned
 
@@ -53,15 +53,11 @@ def row_of(name: str, title: str, figure: str, ours: Figures, other: Figures | N
     return {"name": name, "title": title, "figure": figure, "ours": ours} | compared
 
 
-def address_of(node: Node) -> str:
-    return f"{node.host}:{node.ports['http']}"
-
-
 def add_jobs(node: Node, queue: str, count: int, **fields: str) -> None:
     operation = {"op": "add_job", "queue": queue, "value": "j" * VALUE_BYTES, **fields}
     for first in range(0, count, JOBS_PER_BATCH):
         batch = {"atomic": True, "operations": [operation] * min(JOBS_PER_BATCH, count - first)}
-        request = urllib.request.Request(f"http://{address_of(node)}/v1/batch", json.dumps(batch).encode(), {"Content-Type": "application/json"})
+        request = urllib.request.Request(f"http://{http_address(node)}/v1/batch", json.dumps(batch).encode(), {"Content-Type": "application/json"})
         with DIRECT.open(request) as reply:
             if b'"error"' in (results := reply.read()):
                 raise Failed(f"could not add jobs: {results[:200].decode()}")
@@ -133,7 +129,7 @@ class Bench:
     running: ExitStack = field(default_factory=ExitStack)
 
     def application(self, nodes: Sequence[Node]) -> Application:
-        return Application([*self.program, OURS, ",".join(map(address_of, nodes))])
+        return Application([*self.program, OURS, ",".join(map(http_address, nodes))])
 
     def bullmq_application(self, peer: Redis) -> Application:
         return Application([*self.program, "bullmq", f"{HOST}:{peer.port}"])
@@ -223,7 +219,7 @@ class Bench:
         (self.folder / "go").mkdir()
         command, version = prepare_go(self.folder / "go", "jobs")
         self.versions.append(version)
-        with Application([*command, address_of(self.node), str(USUAL_WORKERS)]) as ours:
+        with Application([*command, http_address(self.node), str(USUAL_WORKERS)]) as ours:
             yield self.beside_best("go", f"Jobs/s, {USUAL_WORKERS} workers in Go", ours.ask,
                                    {"distri-kv in Node": form_of(self.ours, "drain", "beside-go", USUAL_WORKERS)})
 
@@ -302,7 +298,7 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
     PART.check(options.write)
     store = Valkey if Valkey.is_installed() else Redis
     (folder / "node").mkdir(parents=True)
-    program, versions = prepare_node(folder / "node", "jobs.mjs", f"bullmq@{BULLMQ}")
+    program, versions = prepare_node(folder / "node", "jobs", f"bullmq@{BULLMQ}")
     versions = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}, {store.__name__} {version_of(store.name)}, BullMQ {BULLMQ}, {versions}"
     bench = Bench(options, folder, store, program)
     rows = [*bench.on_one_node(), *bench.on_three_nodes()]

@@ -8,7 +8,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from client_loads import Calls
-from clients import APPLICATIONS, GATEWAY, Application, open_store
+from client_programs import APPLICATIONS, GATEWAY, RELEASES, Application, unpack
+from client_servers import open_store
 from engine_servers import Ours
 from page import warning
 from rounds import SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, summarize, turns
@@ -17,18 +18,10 @@ from session import conduct, parser_of, say
 from tables import aligned
 
 FOLDER = "python-get"
-RELEASES = {"0.9.0": "0c52350"}
 REFERENCE = "0.9.0"
 WARM_UP_S = 0.2
 GETS = Calls("small", "get", callers=1)
 CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=/dev/null")
-
-
-def unpack(commit: str, folder: Path) -> Path:
-    folder.mkdir(parents=True)
-    run(["git", "-C", str(GATEWAY.parent), "archive", f"--output={folder}/client.tar", f"{commit}:gateway/python"])
-    shutil.unpack_archive(folder / "client.tar", folder)
-    return folder
 
 
 def application(library: Path, node: Ours, wrapper: tuple[str, ...] = ()) -> Application:
@@ -53,7 +46,7 @@ def count_instructions(library: Path, node: Ours, seconds: float) -> int:
 def measure(options: argparse.Namespace, folder: Path) -> Figures:
     if shutil.which("valgrind") is None:
         raise Failed("valgrind is missing: scripts/install-dependencies --bench installs it")
-    libraries = {name: unpack(commit, folder / name) for name, commit in RELEASES.items()} | {"this checkout": GATEWAY / "python"}
+    libraries = {name: unpack(name, "python", folder / name) for name in RELEASES} | {"this checkout": GATEWAY / "python"}
     rounds: dict[str, list[Figures]] = {name: [] for name in libraries}
     with Ours(folder / "node", options.programs) as node, ExitStack() as running:
         GETS.prepare(open_store([node], running))

@@ -47,7 +47,6 @@ class ReplicatedRedis:
     def forms(self, work: Work) -> Forms:
         """A replica sends its acknowledgement after its sync, so WAIT suffices. But it fills in the synced offset before.
         So WAITAOF needs the next acknowledgement, for which a lone client waits up to a second."""
-        has_waitaof = "waitaof" in self.primary.ask("COMMAND", "INFO", "WAITAOF")  # Redis 7.2 added it
-        waits = ["WAIT", "WAITAOF"] if has_waitaof and work.callers > 1 else ["WAIT"]
+        waits = ["WAIT", "WAITAOF"] if self.primary.has_waitaof() and work.callers > 1 else ["WAIT"]
         return {f"{form}, {wait}": (*options, f"--{wait.lower()}", REPLICAS)
                 for form, options in Redis.forms(work).items() for wait in waits}

@@ -55,6 +55,11 @@ def fetch(url: str) -> bytes:
         return reply.read()
 
 
+def cpu_seconds_of(pid: int) -> float:
+    """By the id that clock_getcpuclockid(3) returns on Linux. Unlike /proc, that clock does not round to ticks."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def raise_file_limit() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
@@ -211,9 +216,7 @@ class Server:
     def cpu_seconds(self) -> float:
         """User and system time, that of children which have ended (Redis rewrites its file in one) included."""
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        # The id that clock_getcpuclockid(3) returns on Linux. Unlike /proc, that clock does not round to ticks.
-        own = time.clock_gettime(~self.process.pid << 3 | 2)
-        return own + (int(fields[13]) + int(fields[14])) / TICKS
+        return cpu_seconds_of(self.process.pid) + (int(fields[13]) + int(fields[14])) / TICKS
 
 
 class Group:
@@ -309,3 +312,7 @@ class Node(Server):
     def bench(self, command: str, *options) -> list[str]:
         """A measurement on it, as a command line."""
         return [str(self.programs / "distrikv-bench"), command, "--endpoint", self.endpoint, *map(str, options)]
+
+
+def http_address(node: Node) -> str:
+    return f"{node.host}:{node.ports['http']}"

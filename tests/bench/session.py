@@ -55,12 +55,12 @@ def add_keys(parser: argparse.ArgumentParser, arguments: list[str]) -> None:
     parser.add_argument("--keys", type=positive(int), default=20_000 if is_quick(arguments) else 1_000_000, help="number of keys")
 
 
-def add_only(parser: argparse.ArgumentParser, names: list[str], default: list[str]) -> None:
+def add_only(parser: argparse.ArgumentParser, names: list[str], default: list[str], action: str = "store") -> None:
     def rows(text: str) -> list[str]:
         if unknown := [name for name in text.split(",") if name not in names]:
             parser.error(f"unknown row {unknown[0]}; choose from " + ", ".join(names))
         return text.split(",")
-    parser.add_argument("--only", type=rows, default=default, help="rows to measure: " + ", ".join(names))
+    parser.add_argument("--only", type=rows, action=action, default=default, help="rows to measure: " + ", ".join(names))
 
 
 def add_baseline(parser: argparse.ArgumentParser) -> None:

@@ -129,19 +129,25 @@ TEST_F(Bench, LatencyComparesEachClientWithABareRoundTripInAlternatingTurns) {
 }
 
 TEST_F(Bench, ClientsComparesEachCallWithItsPeer) {
-  const Finished done = quick({"bench", "clients", "--only", "20"});
-  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const std::string written =
+      written_by("clients.py", {"--only=three-nodes", "--only=get,put,large,one-node",
+                                "--only=node,go,put,one-shard,tls,balancer",
+                                "--only=node,go,put,three-nodes,no-stream,0.9.0"});
   const Json rows = found()["rows"];
-  ASSERT_EQ(rows.size(), 55U);  // five libraries; seven calls with small values, and four with large ones
+  ASSERT_EQ(rows.size(), 42U + 10U + 6U + 4U);
   for (const Json& row : rows) {
-    EXPECT_EQ(keys_of(row["ratios"]), (Names{"one-node", "three-nodes"}));
-    EXPECT_EQ(row["best"].size(), row["library"] == "cpp" || row["work"] == "scan" ? 0U : 2U) << row["title"];
-    for (const auto& [layout, ratios] : row["ratios"].items())
-      for (const auto& [figure, peer] : row["best"].items())
-        expect_ratio(ratios[figure], row["forms"][layout], row["forms"][peer.get<std::string>()],
-                     figure.c_str());
+    SCOPED_TRACE(row["title"].dump() + row["setup"].dump());
+    EXPECT_EQ(row["best"].size(), row["library"] == "cpp" || row["work"] == "scan" ? 0U : 3U);
+    const bool only_reads = row["work"] == "get" || row["work"] == "batch";
+    for (const auto& [figure, best] : row["best"].items()) {
+      const auto peer = best.get<std::string>();
+      EXPECT_EQ(peer.contains("WAIT"), row["layout"] != "one-node" && !only_reads) << peer;
+      expect_ratio(row["ratios"][figure], row["ours"], row["peers"][peer], figure.c_str());
+    }
+    EXPECT_TRUE(row["client"] != "no-stream" || row["to_released"].is_object());
   }
-  EXPECT_NE(done.out.find("The highest CPU times"), std::string::npos) << done.out;
+  for (const char* text : {"| **Three nodes with TLS** |", "| Go: web service, 50 connections |"})
+    EXPECT_TRUE(written.contains(text)) << written;
 }
 
 TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {

@@ -1,14 +1,15 @@
-// The Go application of ../clients.py: calls FORM HOST:PORT,...
+// The Go application of ../clients.py. ../client_programs.py describes its arguments and its input.
 package main
 
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"log"
-	"math/rand"
+	"math"
 	"os"
-	"runtime"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,23 +17,37 @@ import (
 	"syscall"
 	"time"
 
-	redis "calls/redigo"
 	"distrikv"
 )
 
-const (
-	mostCallers = 200
-	unlock      = `return redis.call("get", KEYS[1]) == ARGV[1] and redis.call("del", KEYS[1])`
-)
+const callTimeout = 5 * time.Second
 
 var (
+	hasDeadlines = flag.Bool("deadlines", true, "give each call of our client a context with a deadline")
+
 	prefix string
 	keys   []string
 	values [][]byte
 )
 
-// A call takes the number of its key and of its caller, and returns whether its result is right.
-type call func(at, caller int) bool
+// A call takes the number of its key, and returns whether its result is right.
+type call func(ctx context.Context, at int) bool
+
+// A store is our client or the peer.
+type store struct {
+	calls       map[string]call
+	usesContext bool
+	load        func(ctx context.Context, key string) ([]byte, error)
+	save        func(ctx context.Context, key string, value []byte, ttl time.Duration) error
+}
+
+// contextOf returns the context for one call or web request.
+func (s store) contextOf(parent context.Context) (context.Context, context.CancelFunc) {
+	if s.usesContext && *hasDeadlines {
+		return context.WithTimeout(parent, callTimeout)
+	}
+	return context.Background(), func() {}
+}
 
 func check(err error) bool {
 	if err != nil {
@@ -58,19 +73,42 @@ func areRight(count int, value func(at int) []byte) bool {
 
 func plusOne(value []byte) []byte { return []byte(strconv.Itoa(must(strconv.Atoi(string(value))) + 1)) }
 
-func ourCalls(addresses string) map[string]call {
-	urls := strings.Split("http://"+strings.ReplaceAll(addresses, ",", ",http://"), ",")
-	client, ctx := must(distrikv.New(distrikv.Config{Nodes: urls})), context.Background()
+func ourStore(urls string, hasStream bool) store {
+	config := distrikv.Config{Nodes: strings.Split(urls, ","), Token: os.Getenv("BENCH_TOKEN")}
+	if !hasStream { // by name, since this file is also built with a release that lacks the field
+		reflect.ValueOf(&config).Elem().FieldByName("DisableStream").SetBool(true)
+	}
+	client := must(distrikv.New(config))
+	return store{
+		calls:       ourCalls(client),
+		usesContext: true,
+		load: func(ctx context.Context, key string) ([]byte, error) {
+			entry, err := client.Get(ctx, key)
+			if err != nil {
+				return nil, err
+			}
+			return entry.Value, nil
+		},
+		save: func(ctx context.Context, key string, value []byte, ttl time.Duration) error {
+			_, err := client.Put(ctx, key, value, distrikv.TTL(ttl))
+			return err
+		},
+	}
+}
+
+func ourCalls(client *distrikv.Client) map[string]call {
 	return map[string]call{
-		"get":       func(at, _ int) bool { return bytes.Equal(must(client.Get(ctx, keys[at])).Value, values[at]) },
-		"put":       func(at, _ int) bool { return succeeded(client.Put(ctx, keys[at], values[at])) },
-		"increment": func(at, _ int) bool { return succeeded(client.Increment(ctx, keys[at], 1)) },
-		"lock":      func(at, _ int) bool { return check(must(client.Lock(ctx, keys[at])).Unlock(ctx)) },
-		"batch": func(_, _ int) bool {
+		"get": func(ctx context.Context, at int) bool {
+			return bytes.Equal(must(client.Get(ctx, keys[at])).Value, values[at])
+		},
+		"put":       func(ctx context.Context, at int) bool { return succeeded(client.Put(ctx, keys[at], values[at])) },
+		"increment": func(ctx context.Context, at int) bool { return succeeded(client.Increment(ctx, keys[at], 1)) },
+		"lock":      func(ctx context.Context, at int) bool { return check(must(client.Lock(ctx, keys[at])).Unlock(ctx)) },
+		"batch": func(ctx context.Context, _ int) bool {
 			found := must(client.GetMany(ctx, keys))
 			return areRight(len(found), func(at int) []byte { return found[keys[at]].Value })
 		},
-		"transaction": func(at, _ int) bool {
+		"transaction": func(ctx context.Context, at int) bool {
 			return check(client.Transact(ctx, func(tx *distrikv.Tx) error {
 				value, err := tx.Get(ctx, keys[at])
 				if err == nil {
@@ -79,7 +117,7 @@ func ourCalls(addresses string) map[string]call {
 				return err
 			}))
 		},
-		"scan": func(_, _ int) bool {
+		"scan": func(ctx context.Context, _ int) bool {
 			var found [][]byte
 			scan := client.Scan(ctx, prefix)
 			for scan.Next() {
@@ -90,125 +128,77 @@ func ourCalls(addresses string) map[string]call {
 	}
 }
 
-// pipelined returns a function whose concurrent commands share the connection's writes.
-func pipelined(connection redis.Conn) func(caller int, name string, arguments ...any) (any, error) {
-	type command struct {
-		caller    int
-		name      string
-		arguments []any
-	}
-	commands, sent := make(chan command, mostCallers), make(chan int, mostCallers)
-	var replies [mostCallers]chan any
-	for caller := range replies {
-		replies[caller] = make(chan any, 1)
-	}
-	go func() {
-		for next := range commands {
-			check(connection.Send(next.name, next.arguments...))
-			if sent <- next.caller; len(commands) == 0 {
-				runtime.Gosched() // the other callers may be about to send
-			}
-			if len(commands) == 0 {
-				check(connection.Flush())
-			}
-		}
-	}()
-	go func() {
-		for caller := range sent {
-			replies[caller] <- must(connection.Receive())
-		}
-	}()
-	return func(caller int, name string, arguments ...any) (any, error) {
-		commands <- command{caller, name, arguments}
-		return <-replies[caller], nil
-	}
-}
-
-func peerCalls(address string, pipelines bool) map[string]call {
-	var connections [mostCallers]redis.Conn
-	own := func(caller int) redis.Conn {
-		if connections[caller] == nil {
-			connections[caller] = must(redis.Dial("tcp", address))
-		}
-		return connections[caller]
-	}
-	do := func(caller int, name string, arguments ...any) (any, error) {
-		return own(caller).Do(name, arguments...)
-	}
-	if pipelines {
-		do = pipelined(own(0))
-	}
-	script := must(redis.String(do(0, "SCRIPT", "LOAD", unlock)))
-	return map[string]call{
-		"get": func(at, caller int) bool {
-			return bytes.Equal(must(redis.Bytes(do(caller, "GET", keys[at]))), values[at])
-		},
-		"put":       func(at, caller int) bool { return succeeded(do(caller, "SET", keys[at], values[at])) },
-		"increment": func(at, caller int) bool { return succeeded(do(caller, "INCR", keys[at])) },
-		"lock": func(at, caller int) bool {
-			token := rand.Int63()
-			return must(do(caller, "SET", keys[at], token, "PX", 15000, "NX")) != nil && must(do(caller, "EVALSHA", script, 1, keys[at], token)) != nil
-		},
-		"batch": func(_, caller int) bool {
-			found := must(redis.ByteSlices(do(caller, "MGET", redis.Args{}.AddFlat(keys)...)))
-			return areRight(len(found), func(at int) []byte { return found[at] })
-		},
-		"transaction": func(at, caller int) bool {
-			connection := own(caller)
-			check(connection.Send("WATCH", keys[at]))
-			value := must(redis.Bytes(connection.Do("GET", keys[at])))
-			check(connection.Send("MULTI"))
-			check(connection.Send("SET", keys[at], plusOne(value)))
-			return must(connection.Do("EXEC")) != nil
-		},
-	}
-}
-
 func cpuSeconds() float64 {
 	var usage syscall.Rusage
 	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
-func measure(work call, callers int, seconds float64) {
+// mixed makes one put for every nine gets.
+func mixed(get, put call) call {
+	var calls atomic.Int64
+	return func(ctx context.Context, at int) bool {
+		if calls.Add(1)%10 == 0 {
+			return put(ctx, at)
+		}
+		return get(ctx, at)
+	}
+}
+
+func measure(s store, work call, callers int, seconds float64) {
 	var calls atomic.Int64
 	var running sync.WaitGroup
+	var first sync.Once
+	var steadyRate float64 // once a caller stops, the others may stall in WAITAOF
 	running.Add(callers)
 	cpu, start := cpuSeconds(), time.Now()
 	for caller := 0; caller < callers; caller++ {
 		go func(caller int) {
 			defer running.Done()
 			for at := caller; at == caller || time.Since(start).Seconds() < seconds; at += callers {
-				if !work(at%len(keys), caller) {
+				ctx, cancel := s.contextOf(context.Background())
+				if !work(ctx, at%len(keys)) {
 					log.Fatal("wrong result")
 				}
+				cancel()
 				calls.Add(1)
 			}
+			first.Do(func() { steadyRate = float64(calls.Load()) / time.Since(start).Seconds() })
 		}(caller)
 	}
 	running.Wait()
-	fmt.Printf(`{"calls": %d, "seconds": %f, "cpu_seconds": %f}`+"\n", calls.Load(), time.Since(start).Seconds(), cpuSeconds()-cpu)
+	elapsed := math.Min(time.Since(start).Seconds(), float64(calls.Load())/steadyRate)
+	fmt.Printf(`{"calls": %d, "seconds": %f, "cpu_seconds": %f}`+"\n", calls.Load(), elapsed, cpuSeconds()-cpu)
 }
 
 func main() {
-	var works map[string]call
-	if form, addresses := os.Args[1], os.Args[2]; form == "distrikv" {
-		works = ourCalls(addresses)
+	flag.Parse()
+	var s store
+	if form, addresses := flag.Arg(0), flag.Arg(1); strings.HasPrefix(form, "distrikv") {
+		s = ourStore(addresses, !strings.HasSuffix(form, "without the stream"))
 	} else {
-		works = peerCalls(addresses, strings.Contains(form, "pipelining"))
+		s = peerStore(addresses, form)
 	}
-	for {
+	s.calls["mix"] = mixed(s.calls["get"], s.calls["put"])
+	for port := 0; ; {
 		var work string
 		var callers, count, valueBytes int
 		var seconds float64
 		if _, err := fmt.Scan(&work, &callers, &prefix, &count, &valueBytes, &seconds); err != nil {
 			return
 		}
+		if work == "web" {
+			if port == 0 {
+				port = serve(s, prefix)
+			}
+			fmt.Printf(`{"port": %d}`+"\n", port)
+			continue
+		}
 		keys, values = make([]string, count), make([][]byte, count)
 		for at := range keys {
 			keys[at] = prefix + strconv.Itoa(1000+at)
 			values[at] = []byte(keys[at] + strings.Repeat("v", valueBytes-len(keys[at])))
 		}
-		measure(works[work], callers, seconds)
+		measure(s, s.calls[work], callers, seconds)
 	}
 }

@@ -1,9 +1,10 @@
-"""The Python application of ../clients.py: calls.py python|asyncio FORM HOST:PORT,...
+"""The Python application of ../clients.py: calls.py python|asyncio FORM HOST:PORT,... See ../client_programs.py.
 
 The callers share our client. With redis-py, each has a client with one connection, which is faster than a pool."""
 
 import asyncio
 import functools
+import itertools
 import json
 import sys
 import time
@@ -17,6 +18,7 @@ import redis.asyncio
 
 RUNTIME, FORM, ADDRESSES = sys.argv[1:]
 IS_OURS, IS_ASYNC = FORM == "distrikv", RUNTIME == "asyncio"
+WAITS, REPLICAS = FORM.endswith("WAIT"), 2
 MOST_CALLERS = 200
 LOCK_SECONDS = 15
 
@@ -26,6 +28,12 @@ def connect(number: int) -> Any:
     if IS_OURS:
         return (distrikv.AsyncClient if IS_ASYNC else distrikv.Client)(ADDRESSES)
     return (redis.asyncio.Redis if IS_ASYNC else redis.Redis).from_url(f"redis://{ADDRESSES}").client()
+
+
+def and_wait(client: Any, *command: Any) -> Any:
+    """Sends the peer's command, if any, together with a WAIT. That uses the connection of the client's transactions."""
+    pipeline = client.pipeline(transaction=False)
+    return (pipeline.execute_command(*command) if command else pipeline).wait(REPLICAS, 0).execute()
 
 
 def add_one(transaction: Any, key: str, value: bytes) -> None:
@@ -41,8 +49,13 @@ def transact(client: Any, key: str) -> Any:
     async def awaiting(transaction: Any) -> None:
         add_one(transaction, key, await transaction.get(key))
 
+    async def await_replicas(done: Any) -> None:
+        await done
+        await and_wait(client)
+
     body = awaiting if IS_ASYNC else blocking
-    return client.transact(body) if IS_OURS else client.transaction(body, key)
+    done = client.transact(body) if IS_OURS else client.transaction(body, key)
+    return done if not WAITS else await_replicas(done) if IS_ASYNC else and_wait(client)
 
 
 def lock_of(client: Any, key: str) -> Any:
@@ -51,12 +64,18 @@ def lock_of(client: Any, key: str) -> Any:
 
 def lock(client: Any, key: str) -> None:
     with lock_of(client, key):
-        pass
+        if WAITS:
+            client.wait(REPLICAS, 0)
+    if WAITS:
+        client.wait(REPLICAS, 0)
 
 
 async def lock_async(client: Any, key: str) -> None:
     async with lock_of(client, key):
-        pass
+        if WAITS:
+            await client.wait(REPLICAS, 0)
+    if WAITS:
+        await client.wait(REPLICAS, 0)
 
 
 def scan(client: Any, prefix: str) -> list[bytes]:
@@ -72,6 +91,7 @@ class Round:
         self.work, callers, self.prefix, count, value_bytes, seconds = line.split()
         self.keys = [f"{self.prefix}{1000 + number}" for number in range(int(count))]
         self.values = [key.encode().ljust(int(value_bytes), b"v") for key in self.keys]
+        self.mixed = itertools.count(1)
         self.calls = [self.call_of(connect(0 if IS_OURS else caller)) for caller in range(int(callers))]
         self.cpu, self.start = time.process_time(), time.perf_counter()
         self.end = self.start + float(seconds)
@@ -79,9 +99,12 @@ class Round:
     def call_of(self, client: Any) -> Callable[[int], Any]:
         keys, values = self.keys, self.values
         put, increment, get_many = (client.put, client.increment, client.get_many) if IS_OURS else (client.set, client.incr, client.mget)
+        if WAITS:
+            put, increment = functools.partial(and_wait, client, "SET"), functools.partial(and_wait, client, "INCR")
         calls: dict[str, Callable[[int], Any]] = {
             "get": lambda at: client.get(keys[at]),
             "put": lambda at: put(keys[at], values[at]),
+            "mix": lambda at: client.get(keys[at]) if next(self.mixed) % 10 else put(keys[at], values[at]),
             "increment": lambda at: increment(keys[at]),
             "batch": lambda _: get_many(keys),
             "transaction": lambda at: transact(client, keys[at]),
@@ -97,7 +120,8 @@ class Round:
 
     def check(self, at: int, found: Any) -> int:
         """Returns 1, which the caller adds up."""
-        if (self.work == "get" and found != self.values[at]) or (self.work in ("batch", "scan") and found != self.values):
+        is_get = self.work == "get" or (self.work == "mix" and (found is None or isinstance(found, bytes)))
+        if (is_get and found != self.values[at]) or (self.work in ("batch", "scan") and found != self.values):
             raise ValueError("wrong result")
         return 1
 
