@@ -101,6 +101,9 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 	if r.lane, r.key = c.shards.laneOf(ops...); err == nil && r.lane.isWrite {
 		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && gets))
 	}
+	if isAtomic && r.lane.shards[1] != 0 && err == nil {
+		r.preferred = c.primaryOf(c.shards.homeOf(ops))
+	}
 	o.applyTo(&r)
 	return r, err
 }

@@ -65,6 +65,9 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 	if r.timeout == 0 {
 		r.timeout = c.config.Timeout
 	}
+	if r.preferred == nil && !r.lane.fromReplica {
+		r.preferred = c.primaryOf(r.lane.shards[0])
+	}
 	one, bytes := &call{request: r, client: c}, len(r.body)
 	if r.isShared {
 		bytes = 0

@@ -125,7 +125,9 @@ func cleanUp(ctx context.Context, work func() error) error {
 }
 
 func (l *Lease) request(method string) request {
-	return request{method: method, path: "/v1/leases/" + l.id, pool: urgentPool}
+	r := request{method: method, path: "/v1/leases/" + l.id, pool: urgentPool}
+	l.client.shards.addLease(&r.lane, l.id)
+	return r
 }
 
 func (l *Lease) share(percent time.Duration) time.Duration { return l.ttl * percent / 100 }

@@ -2,6 +2,7 @@ package distrikv
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -20,6 +21,7 @@ const (
 
 type node struct {
 	url        *url.URL
+	address    string // its host and port
 	dials      [poolCount]dialLimit
 	unanswered atomic.Int32  // attempts of the call pool
 	answers    atomic.Uint32 // that have ended a call
@@ -33,8 +35,12 @@ type node struct {
 	probedAt    time.Time // the start of the running probe, or the end of the last
 }
 
-func newNode(address *url.URL) *node {
-	n := &node{url: address}
+func newNode(at *url.URL) *node {
+	port := at.Port()
+	if port == "" {
+		port = map[string]string{"http": "80", "https": "443"}[at.Scheme]
+	}
+	n := &node{url: at, address: net.JoinHostPort(strings.ToLower(at.Hostname()), port)}
 	for p := range n.dials {
 		n.dials[p].running = make(chan struct{}, maxDials)
 	}
@@ -141,16 +147,22 @@ func (s *nodeSet) next(now time.Time, justTried, preferred *node) (chosen *node,
 	return chosen, s.token
 }
 
-// withAddress takes a host and port, and returns nil if no node has them.
-func (s *nodeSet) withAddress(address string) *node {
+// oneOfSeveral takes a host and port. It returns nil if no node has them, or if there is no other.
+func (s *nodeSet) oneOfSeveral(address string) *node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range s.all {
-		if n.url.Host == address {
+		if n.address == address && len(s.all) > 1 {
 			return n
 		}
 	}
 	return nil
+}
+
+func (s *nodeSet) areSeveral() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all) > 1
 }
 
 // hasOtherThan ignores silent nodes.

@@ -35,7 +35,7 @@ type request struct {
 	pool           pool
 	lane           lane
 	key            string // one of those that it needs, if any
-	preferred      *node  // nil if any is as good
+	preferred      *node  // nil means the primary of the lane's first shard
 	isStream       bool   // the body of a success is left unread
 	isNeverResent  bool   // by net/http, which resends a GET on each idle connection that hangs up
 	isShared       bool   // by small calls, which must not queue behind transfers

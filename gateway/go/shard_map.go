@@ -21,7 +21,7 @@ const (
 // A shardID is a shard's position in the topology, from 1. Those between manyShards and allShards are guesses.
 type shardID uint16
 
-// A shardMap finds the lane of a call. It only decides which calls wait for each other, and which node a worker tries
+// A shardMap finds the lane of a call. It only decides which calls wait for each other, and which node a call tries
 // first, so it may be stale or empty.
 type shardMap struct {
 	owners     atomic.Pointer[[slotCount]shardID]
@@ -68,16 +68,21 @@ func (m *shardMap) laneOf(ops ...Op) (l lane, key string) {
 		} else {
 			l.add(m.owner(slotOf(key)))
 		}
-		if text, _, hasLease := strings.Cut(op.options.lease, "-"); hasLease { // its ID begins with its slot
-			slot, _ := strconv.ParseUint(text, 10, 16)
-			l.add(m.owner(int(slot % slotCount)))
-		}
+		m.addLease(&l, op.options.lease)
 		l.isWrite = l.isWrite || op.typ.isWrite
 	}
 	if l.shards[0] == manyShards && m.needsAll(ops) {
 		l.shards = [2]shardID{allShards, allShards}
 	}
 	return l, key
+}
+
+// addLease ignores an empty ID.
+func (m *shardMap) addLease(l *lane, id string) {
+	if text, _, hasLease := strings.Cut(id, "-"); hasLease { // it begins with its slot
+		slot, _ := strconv.ParseUint(text, 10, 16)
+		l.add(m.owner(int(slot % slotCount)))
+	}
 }
 
 // needsAll reports whether each shard has one of the keys. Unlike other wide batches, such ones fail together.
@@ -89,6 +94,18 @@ func (m *shardMap) needsAll(ops []Op) bool {
 		}
 	}
 	return count > 0 && len(needed) == count
+}
+
+// homeOf returns the shard that runs an atomic batch: that of its first write, or else of its first operation.
+func (m *shardMap) homeOf(ops []Op) shardID {
+	first := ops[0]
+	for i := 1; i < len(ops) && !first.typ.isWrite; i++ {
+		if ops[i].typ.isWrite {
+			first = ops[i]
+		}
+	}
+	l, _ := m.laneOf(first)
+	return l.shards[0]
 }
 
 func (m *shardMap) laneOfScan(prefix string) (l lane) {
@@ -115,7 +132,7 @@ func (m *shardMap) learn(content []byte) {
 	owners, until := new([slotCount]shardID), now.Add(shardMapAge)
 	addresses, learned := map[string]string{}, &primaries{topology.Version, map[shardID]string{}}
 	for _, n := range topology.Nodes {
-		addresses[n.Name] = n.HTTP
+		addresses[n.Name] = strings.ToLower(n.HTTP)
 	}
 	for i, shard := range topology.Shards {
 		learned.addresses[shardID(i+1)] = addresses[shard.Primary]
@@ -147,17 +164,23 @@ func (c *Client) knowsShards() bool {
 	return age < shardMapAge+c.nodes.probeTimeout
 }
 
-// primaryOf returns nil unless the primary of the key's shard is known, and is one of several nodes of the client.
-func (c *Client) primaryOf(key string) *node {
+// primaryOf returns nil unless the shard's primary is known, and is one of several nodes of the client.
+// It also does if connections are limited, because a wait may have that node's only one.
+func (c *Client) primaryOf(shard shardID) *node {
+	if shard == 0 || shard == manyShards || shard == allShards || c.limitsConnections() {
+		return nil
+	}
 	known := c.shards.primaries.Load()
 	if known == nil {
+		if c.config.Transport != nil && c.nodes.areSeveral() { // the client's own reads the topology as it connects
+			c.refreshShards()
+		}
 		return nil
 	}
-	n := c.nodes.withAddress(known.addresses[c.shards.owner(slotOf(key))])
-	if n == nil || !c.nodes.hasOtherThan(n) {
-		return nil
+	n := c.nodes.oneOfSeveral(known.addresses[shard])
+	if n != nil {
+		c.refreshShards()
 	}
-	c.refreshShards()
 	return n
 }
 

@@ -75,7 +75,7 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 	// Takes at different nodes lose claims to each other, and the primary saves a hop. But with a limit,
 	// the waiting take may have that node's only connection.
 	if !c.limitsConnections() {
-		if r.preferred = c.primaryOf(w.queue.base); r.preferred == nil {
+		if r.preferred = c.primaryOf(r.lane.shards[0]); r.preferred == nil {
 			r.preferred = w.lastNode.Load()
 		}
 	}
