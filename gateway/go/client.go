@@ -92,7 +92,9 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}, batcher: batcher{open: map[lane]*sharedBatch{}}}
 	c.batcher.stalled.byLane = map[lane]map[string]bool{}
-	c.config.TLS = config.TLS.Clone()
+	if c.config.TLS = config.TLS.Clone(); config.TLS != nil {
+		c.config.TLS.NextProtos = nil // net/http adds HTTP/2 to a config that it has used
+	}
 	c.createQueues(limitsCalls)
 	for p := range c.transports {
 		if c.transports[p] = config.Transport; config.Transport == nil {

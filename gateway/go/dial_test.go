@@ -77,3 +77,14 @@ func TestAConnectionIsCheckedOnce(t *testing.T) {
 	}
 	equal(t, checks.Load(), 1)
 }
+
+func TestATLSConfigThatOffersHTTP2Works(t *testing.T) {
+	t.Parallel()
+	proxy := httptest.NewUnstartedServer(answer(201, ""))
+	proxy.EnableHTTP2 = true
+	proxy.StartTLS()
+	defer proxy.Close()
+	config := trusting(proxy)
+	config.NextProtos = []string{"h2", "http/1.1"}
+	is(t, errorOf(newClient(t, distrikv.Config{TLS: config}, proxy.URL).Put(within(t, patience/3), "k", nil)), nil)
+}
