@@ -107,7 +107,7 @@ func (c *Client) checkCluster(answer *reply) (err error) {
 			err = fmt.Errorf("cannot identify the node's cluster: %s", refusal.Message)
 		}
 	} else if json.Unmarshal(answer.content, &reported) == nil && reported.ID != "" && reported.Version != 0 {
-		err = c.cluster.admit(reported)
+		err = c.cluster.admit(reported, answer.node, c.nodes)
 	}
 	if err != nil {
 		c.nodes.hasAnswered.Store(true) // so that waits and locks outlast a cluster's start

@@ -88,3 +88,47 @@ func TestATLSConfigThatOffersHTTP2Works(t *testing.T) {
 	config.NextProtos = []string{"h2", "http/1.1"}
 	is(t, errorOf(newClient(t, distrikv.Config{TLS: config}, proxy.URL).Put(within(t, patience/3), "k", nil)), nil)
 }
+
+// A siteNode reports its site and the members' addresses. It accepts each write, and answers a get with its site.
+type siteNode struct {
+	*httptest.Server
+	site atomic.Value
+}
+
+func newSiteNodes(t *testing.T) (a, b *siteNode) {
+	a, b = &siteNode{}, &siteNode{}
+	for _, n := range []*siteNode{a, b} {
+		n := n
+		n.site.Store("")
+		n.Server = httptest.NewServer(withoutKeepAlive(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/topology" {
+				answer(200, n.site.Load().(string))(w, r)
+				return
+			}
+			fmt.Fprintf(w, `{"id":"1","version":5,"keeper_folders":[{"id":"a"}],"site":%q,"nodes":[{"http":"%v"},{"http":"%v"}]}`,
+				n.site.Load(), a.Listener.Addr(), b.Listener.Addr())
+		}))
+		t.Cleanup(n.Close)
+	}
+	return a, b
+}
+
+func TestAClientSkipsACopyOfItsClusterButFollowsAMove(t *testing.T) {
+	t.Parallel()
+	a, b := newSiteNodes(t)
+	both, onlyA := newClient(t, distrikv.Config{}, a.URL, b.URL), newClient(t, distrikv.Config{Timeout: 3 * time.Second}, a.URL)
+	must(both.Get(ctx, "k"))
+	eventually(t, "the client knows its site", func() bool { return errorOf(onlyA.Get(ctx, "k")) == nil })
+	a.site.Store("copy")
+	is(t, errorOf(onlyA.Get(ctx, "k")), distrikv.ErrUnavailable)
+	for i := 0; i < 10; i++ {
+		equal(t, string(must(both.Get(ctx, "k")).Value), "")
+	}
+	b.site.Store("copy")
+	equal(t, string(must(both.Get(ctx, "k")).Value), "copy")
+
+	moved, _ := newSiteNodes(t)
+	moved.site.Store("moved")
+	is(t, both.SetNodes(moved.URL), nil)
+	equal(t, string(must(both.Get(ctx, "k")).Value), "moved")
+}
