@@ -253,6 +253,9 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 			}
 			return c.patience / 2
 		}
+		if conn := a.conn.Load(); conn != nil && c.client.config.Transport == nil {
+			a.node.silentAt.add(*conn)
+		}
 		c.client.nodes.suspect(a.node)
 		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
 		c.yield(c.failure)
@@ -314,7 +317,7 @@ func (c *call) startAttempt(ctx context.Context) {
 		ctx = withValuesOf{context.Background(), ctx}
 		a.isTraced.Store(true) // the client's own transport always reports its connections
 	}
-	a.prepare(ctx, &out, c.lane.isWrite || c.lingers)
+	a.prepare(ctx, &out, c.lane.isWrite || c.lingers || n.silentAt != nil)
 	go a.sendBeside(c.client.transports[c.pool], &c.request, c.answers)
 }
 

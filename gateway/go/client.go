@@ -92,9 +92,7 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}, batcher: batcher{open: map[lane]*sharedBatch{}}}
 	c.batcher.stalled.byLane = map[lane]map[string]bool{}
-	if c.config.TLS = config.TLS.Clone(); config.TLS != nil {
-		c.config.TLS.NextProtos = nil // net/http adds HTTP/2 to a config that it has used
-	}
+	c.config.TLS = config.TLS.Clone()
 	c.createQueues(limitsCalls)
 	for p := range c.transports {
 		if c.transports[p] = config.Transport; config.Transport == nil {

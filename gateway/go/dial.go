@@ -11,9 +11,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"time"
 )
 
 const topologyPath, healthPath = "/v1/topology", "/healthz"
+
+// After this time, later calls do not count on a connection that is being opened. It may lead to a frozen node.
+const slowHandshake = 250 * time.Millisecond
 
 // Not the error of a context, which would look like the caller's.
 var errDialTimeout = errors.New("the connection timed out")
@@ -55,35 +59,68 @@ func (c *Client) redial(n *node) {
 func (c *Client) connect(ctx context.Context, n *node, address string) (net.Conn, error) {
 	if n.url.Scheme == "https" {
 		c.refreshShards()
-		return (&tls.Dialer{Config: c.config.TLS}).DialContext(ctx, "tcp", address)
 	}
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", address)
-	if err != nil || c.config.SkipClusterCheck {
-		return conn, err
-	}
-	answer := &reply{node: n}
-	done := make(chan error, 1)
-	go func() { done <- askForTopology(conn, c.nodes.currentToken(), answer) }()
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		err = errDialTimeout
-	}
+	raw, err := n.silentAt.dial(ctx, address)
 	if err != nil {
-		conn.Close()
-		return nil, fmt.Errorf("cannot identify the node's cluster: GET %s: %w; if a proxy drops this route, set SkipClusterCheck", topologyPath, err)
-	}
-	if err := c.checkCluster(answer); err != nil {
-		conn.Close()
 		return nil, err
 	}
-	c.shards.learn(answer.content)
-	if answer.Close { // a proxy that takes one request per connection
-		conn.Close()
-		return dialer.DialContext(ctx, "tcp", address)
+	overdue := time.AfterFunc(slowHandshake, func() { n.silentAt.add(raw) })
+	conn, answer := raw, &reply{node: n}
+	if n.url.Scheme == "https" {
+		conn, err = c.startTLS(ctx, raw, address)
+	} else if !c.config.SkipClusterCheck {
+		err = c.identify(ctx, raw, answer)
+	}
+	if overdue.Stop(); err != nil {
+		n.silentAt.add(raw)
+		raw.Close()
+		return nil, err
+	}
+	n.silentAt.remove(raw.RemoteAddr().String())
+	if answer.Response != nil && answer.Close { // a proxy that takes one request per connection
+		raw.Close()
+		return n.silentAt.dial(ctx, address)
 	}
 	return conn, nil
+}
+
+func (c *Client) startTLS(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
+	config := c.config.TLS.Clone()
+	if config == nil {
+		config = &tls.Config{}
+	}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	config.NextProtos = nil // net/http adds HTTP/2 to a config that it has used
+	conn := tls.Client(raw, config)
+	return conn, conn.HandshakeContext(ctx)
+}
+
+// identify reads the topology into answer, and checks its cluster.
+func (c *Client) identify(ctx context.Context, conn net.Conn, answer *reply) error {
+	if err := during(ctx, conn, func() error { return askForTopology(conn, c.nodes.currentToken(), answer) }); err != nil {
+		return fmt.Errorf("cannot identify the node's cluster: GET %s: %w; if a proxy drops this route, set SkipClusterCheck", topologyPath, err)
+	}
+	if err := c.checkCluster(answer); err != nil {
+		return err
+	}
+	c.shards.learn(answer.content)
+	return nil
+}
+
+// during runs an exchange on the connection, and ends it with the context.
+func during(ctx context.Context, conn net.Conn, exchange func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- exchange() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		_ = conn.SetDeadline(time.Now())
+		<-done
+		return errDialTimeout
+	}
 }
 
 func askForTopology(conn net.Conn, token string, answer *reply) (err error) {

@@ -22,6 +22,7 @@ const (
 type node struct {
 	url        *url.URL
 	address    string // its host and port
+	silentAt   *silentAddresses
 	dials      [poolCount]dialLimit
 	unanswered atomic.Int32  // attempts of the call pool
 	answers    atomic.Uint32 // that have ended a call
@@ -40,7 +41,7 @@ func newNode(at *url.URL) *node {
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[at.Scheme]
 	}
-	n := &node{url: at, address: net.JoinHostPort(strings.ToLower(at.Hostname()), port)}
+	n := &node{url: at, address: net.JoinHostPort(strings.ToLower(at.Hostname()), port), silentAt: newSilentAddresses(at.Hostname())}
 	for p := range n.dials {
 		n.dials[p].running = make(chan struct{}, maxDials)
 	}

@@ -1,0 +1,79 @@
+package distrikv_test
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"distrikv"
+)
+
+// resolveAllTo makes the process resolve each name to the IPv4 addresses, without a network. Its test must not be parallel.
+func resolveAllTo(t *testing.T, addresses ...net.IP) {
+	before := net.DefaultResolver
+	t.Cleanup(func() { net.DefaultResolver = before })
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go answerDNS(far, addresses)
+		return near, nil
+	}}
+}
+
+func answerDNS(conn net.Conn, addresses []net.IP) {
+	defer conn.Close()
+	var size uint16
+	_ = binary.Read(conn, binary.BigEndian, &size)
+	message := make([]byte, size)
+	if _, err := io.ReadFull(conn, message); err != nil || size == 0 {
+		return
+	}
+	end := 12 // of the header, and then of the question's name
+	for ; message[end] != 0; end += int(message[end]) + 1 {
+	}
+	message = message[:end+5]
+	message[2], message[3], message[11] = 0x81, 0x80, 0
+	for i := 0; i < len(addresses) && message[end+2] == 1; i++ { // type A
+		message[7]++
+		message = append(append(message, 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4), addresses[i].To4()...)
+	}
+	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(message))), message...))
+}
+
+func TestARetryUsesAnotherAddressOfAHostName(t *testing.T) {
+	host, reservation := reserveHost()
+	defer reservation.Close()
+	addresses := []net.IP{net.ParseIP(host), net.ParseIP(host + "0")}
+	var frozen atomic.Value // the address
+	frozen.Store("")
+	for _, address := range addresses {
+		address := address.String()
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if frozen.Load() == address {
+				hang(w, r)
+			}
+			answer(200, address)(w, r)
+		})}
+		go server.Serve(must(net.Listen("tcp", address+":8080")))
+		defer server.Close()
+	}
+	resolveAllTo(t, addresses...)
+	for _, config := range []distrikv.Config{{}, {SkipClusterCheck: true}} {
+		config.Timeout = 2 * time.Second
+		warm, cold := newClient(t, config, "http://nodes.test:8080"), newClient(t, config, "http://nodes.test:8080")
+		frozen.Store("")
+		eventually(t, "the first address answers", func() bool {
+			entry, err := warm.Get(ctx, "k")
+			frozen.Store(string(entry.Value))
+			return err == nil
+		})
+		for i, c := range []*distrikv.Client{warm, cold} {
+			eventually(t, fmt.Sprint("client ", i, " reaches the other address"), func() bool { return errorOf(c.Get(ctx, "k")) == nil })
+		}
+	}
+}
