@@ -10,6 +10,7 @@ import (
 	"net/http/httptrace"
 	"runtime"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 	smallReplyBytes = 4 << 10
 )
 
-// An attempt is one HTTP request of a call.
+// An attempt is one plain request of a call, or its entry in a stream.
 type attempt struct {
 	reply
 	ctx           context.Context
@@ -34,6 +35,14 @@ type attempt struct {
 	uploadMoved   atomic.Bool
 	isTraced      atomic.Bool
 	connections   atomic.Int32
+
+	// Only on a stream.
+	answers     chan<- *attempt
+	deadline    time.Time // after which the node does not start it
+	id          uint64
+	position    int64 // of its end, or zero while the stream opens
+	movedBefore int64
+	isUnsent    bool // it has ended, and cannot have run
 }
 
 // errUnwinding ends a call, whose caller then gets the attempt's panic instead.
@@ -105,14 +114,23 @@ func (a *attempt) sendBeside(transport http.RoundTripper, r *request, answers ch
 
 // resetOnClose makes the node drop a request that still waits. It may take a plain close for a half-close.
 func resetOnClose(conn net.Conn) {
+	_ = rawOf(conn).(*net.TCPConn).SetLinger(0) // it fails only if the connection is closed
+}
+
+func rawOf(conn net.Conn) net.Conn {
 	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn()
+		return secure.NetConn()
 	}
-	_ = conn.(*net.TCPConn).SetLinger(0) // it fails only if the connection is closed
+	return conn
 }
 
 // mayHaveArrived is false only if the transport is known to have had no connection for the request.
-func (a *attempt) mayHaveArrived() bool { return !a.isTraced.Load() || a.connections.Load() > 0 }
+func (a *attempt) mayHaveArrived() bool {
+	if a.stream != nil {
+		return a.stream.mayHaveSent(a)
+	}
+	return !a.isTraced.Load() || a.connections.Load() > 0
+}
 
 // wasResent reports whether net/http has resent the request by itself, as it does with any that has an Idempotency-Key.
 // A refusal then says nothing about the first one.

@@ -78,37 +78,48 @@ func (c *Client) GetMany(ctx context.Context, keys []string, opts ...Option) (ma
 }
 
 func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) (request, error) {
-	body := struct {
-		Atomic     bool     `json:"atomic"`
-		Ack        string   `json:"ack,omitempty"`
-		Read       string   `json:"read,omitempty"`
-		Operations []opJSON `json:"operations"`
-	}{isAtomic, c.ack(o), o.read, make([]opJSON, len(ops))}
-	var gets bool
 	for i := range ops {
 		if err := ops[i].validate(); err != nil {
 			return request{}, err
 		}
-		body.Operations[i] = ops[i].toJSON()
-		gets = gets || ops[i].typ == getOp
 	}
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(body)
-	r := request{method: http.MethodPost, path: "/v1/batch", body: text.String()}
-	r.setHeader("Content-Type", "application/json")
-	if r.lane, r.key = c.shards.laneOf(ops...); err == nil && r.lane.isWrite {
-		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && gets))
+	r := request{method: http.MethodPost, path: "/v1/batch", onStream: c.streamCallOf(ops, o, isAtomic)}
+	r.finishPlain = func(r *request) {
+		r.body = c.batchJSON(ops, o, isAtomic)
+		r.setHeader("Content-Type", "application/json")
 	}
-	if isAtomic && r.lane.shards[1] != 0 && err == nil {
+	var err error
+	if r.lane, r.key = c.shards.laneOf(ops...); r.lane.isWrite {
+		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && contains(ops, getOp)))
+	}
+	if isAtomic && r.lane.shards[1] != 0 {
 		r.preferred = c.primaryOf(c.shards.homeOf(ops))
 	}
 	o.applyTo(&r)
 	return r, err
 }
 
+func (c *Client) batchJSON(ops []Op, o *options, isAtomic bool) string {
+	body := struct {
+		Atomic     bool     `json:"atomic"`
+		Ack        string   `json:"ack,omitempty"`
+		Read       string   `json:"read,omitempty"`
+		Operations []opJSON `json:"operations"`
+	}{isAtomic, c.ack(o), o.read, make([]opJSON, len(ops))}
+	for i := range ops {
+		body.Operations[i] = ops[i].toJSON()
+	}
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(body) // each of these values has an encoding
+	return text.String()
+}
+
 func readResults(r *reply, ops []Op) ([]Result, error) {
+	if r.stream != nil {
+		return r.decoded.results, r.decoded.refusal
+	}
 	body := struct {
 		Results []resultJSON `json:"results"`
 	}{make([]resultJSON, 0, len(ops))}

@@ -56,8 +56,8 @@ func operationsOf(r *http.Request) (operations []struct{ Key string }) {
 	return operations
 }
 
-// story makes calls with many outcomes, and describes them without their keys, versions and times.
-func story(ctx context.Context, c *distrikv.Client, key string) (lines []string) {
+// sharedStory makes calls with many outcomes, and describes them without their keys, versions and times.
+func sharedStory(ctx context.Context, c *distrikv.Client, key string) (lines []string) {
 	note := func(result any, err error) {
 		failure := &distrikv.Error{}
 		errors.As(err, &failure)
@@ -93,9 +93,9 @@ func story(ctx context.Context, c *distrikv.Client, key string) (lines []string)
 func TestSharedCallsHaveTheResultsOfSingleOnes(t *testing.T) {
 	prefix := ownPrefix(t)
 	c, batches := batchesTo(t, distrikv.Config{})
-	want := story(within(t, patience), client, prefix)
+	want := sharedStory(within(t, patience), client, prefix)
 	untilBatched(t, batches, 2*callers+20, func(round, caller int) { // IfValue always needs a batch
-		for i, line := range story(ctx, c, fmt.Sprint(prefix, round, "/", caller)) {
+		for i, line := range sharedStory(ctx, c, fmt.Sprint(prefix, round, "/", caller)) {
 			if line != want[i] {
 				t.Errorf("step %d: got %s, want %s", i, line, want[i])
 			}

@@ -40,6 +40,7 @@ type call struct {
 	lastNode  *node
 	pauses    backoff
 	restarts  int
+	resends   int  // of attempts that a stream has returned
 	cutBytes  int  // the size of the last answer that broke off after it had been slow
 	lingers   bool // an abandoned request stays open
 	resets    bool // it is closed with a reset
@@ -59,6 +60,9 @@ func (c *Client) send(ctx context.Context, r request, read func(*reply) error) e
 
 // exchange is like send, but returns the error of the last attempt, and whether any had an unknown outcome.
 func (c *Client) exchange(ctx context.Context, r request, read func(*reply) error) (inDoubt bool, err error) {
+	if r.onStream.ops == nil {
+		r.makePlain()
+	}
 	if len(r.body) > maxRequestBytes {
 		return false, newError(ErrTooLarge, "the request has %d bytes; the limit is %d", len(r.body), maxRequestBytes)
 	}
@@ -68,7 +72,7 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 	if r.preferred == nil && !r.lane.fromReplica {
 		r.preferred = c.primaryOf(r.lane.shards[0])
 	}
-	one, bytes := &call{request: r, client: c}, len(r.body)
+	one, bytes := &call{request: r, client: c}, r.bytes()
 	if r.isShared {
 		bytes = 0
 	}
@@ -108,14 +112,16 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	if err != nil {
 		return err
 	}
-	c.client.uploadBytes.Add(int64(len(c.body)))
-	defer c.client.uploadBytes.Add(-int64(len(c.body)))
+	if upload := int64(c.bytes()); c.body != "" || c.lane.isWrite {
+		c.client.uploadBytes.Add(upload)
+		defer c.client.uploadBytes.Add(-upload)
+	}
 
 	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
 	if c.leavesSilent { // a short patience starts no second attempt, only the probes
 		c.patience = smaller(c.patience, c.wait+probeInterval)
 	}
-	c.answers = make(chan *attempt)
+	c.answers = make(chan *attempt, 1)
 	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
 	if err = c.run(ctx, read); c.unwind != nil {
 		c.unwind()
@@ -194,6 +200,9 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 }
 
 func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error) (isFinal bool, err error) {
+	if a.stream != nil && c.takeFromStream(ctx, a) {
+		return false, nil
+	}
 	if err = c.receive(ctx, a, read); !isTransient(err) {
 		a.node.answers.Add(1)
 		if err == nil || isOutcome(err) || isAny(err, ErrDiskFull) {
@@ -206,7 +215,7 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 		return true, c.interrupt(ctx, a)
 	}
 	// The node has ended a slow upload, so the timeout starts again. Not after a possible write, which nodes forget in time.
-	if a.err == nil && a.StatusCode == http.StatusRequestTimeout && !c.waits && !c.inDoubt && len(c.open) == 0 && c.restarts < maxRestarts {
+	if a.err == nil && a.status() == http.StatusRequestTimeout && !c.waits && !c.inDoubt && len(c.open) == 0 && c.restarts < maxRestarts {
 		c.restarts++
 		c.startedAt = time.Now()
 	} else if c.latest == nil && (a.err == nil || c.attempts > 1) { // after one broken connection, the turn passes to the next node
@@ -234,6 +243,7 @@ func (c *call) yield(failure error) {
 // interrupt handles the end of the context.
 func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
 	if unanswered != nil {
+		unanswered.suspectStream()
 		c.client.nodes.suspect(unanswered.node)
 		c.yield(ctx.Err())
 	}
@@ -246,6 +256,7 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 		if c.leavesSilent { // this node's probe counts only beside those of the others
 			c.client.nodes.probeAll()
 		}
+		a.suspectStream()
 		if c.isInProgress(a) || c.isOnlySlow(a) {
 			c.failure = nil
 			if c.leavesSilent && c.waits { // another request's probe may fail first, and counts only until the next begins
@@ -287,6 +298,9 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 // isInProgress reports whether a live node has a reason not to answer yet: it holds a wait, or still receives the body.
 // The kernel buffers megabytes, so the end of an upload cannot be observed.
 func (c *call) isInProgress(a *attempt) bool {
+	if a.stream != nil && a.stream.isBehindTransfers(a, c.patience) {
+		return true
+	}
 	due := c.startedAt.Add(c.wait)
 	if c.body != "" {
 		a.uploadBytes = larger(a.uploadBytes, c.client.uploadBytes.Load())
@@ -310,14 +324,22 @@ func (c *call) startAttempt(ctx context.Context) {
 	n, token := c.client.nodes.next(now, c.lastNode, c.preferred)
 	c.lastNode = n
 	c.attempts++
-	out := c.toHTTP(n, token, now.Sub(c.startedAt))
 	a := &attempt{reply: reply{node: n, sentAt: now}, token: token, answersBefore: n.answers.Load(), permit: c.turn.request}
-	c.latest, c.open, c.turn.request = a, append(c.open, a), permit{}
+	c.latest, c.turn.request = a, permit{}
+	c.launch(ctx, a, now)
+}
+
+func (c *call) launch(ctx context.Context, a *attempt, now time.Time) {
+	if c.open = append(c.open, a); c.tryStream(ctx, a, now) {
+		return
+	}
+	c.makePlain()
+	out := c.toHTTP(a.node, a.token, now.Sub(c.startedAt))
 	if c.resets || c.lingers { // abandonOpen must end it, not net/http
 		ctx = withValuesOf{context.Background(), ctx}
 		a.isTraced.Store(true) // the client's own transport always reports its connections
 	}
-	a.prepare(ctx, &out, c.lane.isWrite || c.lingers || n.silentAt != nil)
+	a.prepare(ctx, &out, c.lane.isWrite || c.lingers || a.node.silentAt != nil)
 	go a.sendBeside(c.client.transports[c.pool], &c.request, c.answers)
 }
 
@@ -325,10 +347,10 @@ func (c *call) startAttempt(ctx context.Context) {
 func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error) error {
 	c.forget(a)
 	a.timeLeft = larger(c.timeLeft(), c.minReplyTime())
-	succeeded := a.err == nil && a.StatusCode < http.StatusMultipleChoices
+	succeeded := a.err == nil && a.status() < http.StatusMultipleChoices
 	for _, other := range c.open {
 		// A node that is cut off from the others still answers probes. Only the comparison shows it.
-		if a.err == nil && a.StatusCode < http.StatusInternalServerError && other.node != a.node && other.sentAt.Before(a.sentAt) {
+		if a.err == nil && a.status() < http.StatusInternalServerError && other.node != a.node && other.sentAt.Before(a.sentAt) {
 			c.client.nodes.avoid(other.node)
 		}
 	}
@@ -362,7 +384,7 @@ func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error)
 // hasStoredResult reports whether the call's other attempts can write nothing, because they would get this one's result.
 // With LocalAck, a failover can lose that result.
 func (c *call) hasStoredResult(a *attempt, err error) bool {
-	return c.header.Get("Idempotency-Key") != "" && (err == nil || isOutcome(err)) && !a.isPartial && !c.client.config.LocalAck
+	return c.idempotencyKey != "" && (err == nil || isOutcome(err)) && !a.isPartial && !c.client.config.LocalAck
 }
 
 // mayLinger is false for a large request, which would take the link from others.
@@ -382,10 +404,10 @@ func (c *call) interpret(a *attempt, read func(*reply) error) error {
 		}
 		return wrapError(code, "no reply from "+a.node.url.String(), a.err)
 	}
-	if a.StatusCode < http.StatusInternalServerError || a.reportedError().Code != "" {
+	if a.stream != nil || a.StatusCode < http.StatusInternalServerError || a.reportedError().Code != "" {
 		c.client.nodes.hasAnswered.Store(true)
 	}
-	if c.session != nil {
+	if c.session != nil && a.stream == nil {
 		if token := a.header("X-Session"); token != "" && c.session.Merge(token) != nil {
 			return newError(ErrInternal, "%v sent the invalid session token %q", a.node.url, token)
 		}
@@ -414,7 +436,10 @@ func (c *call) abandonOpen() {
 	c.open, c.latest, c.answers = nil, nil, make(chan *attempt)
 	for _, a := range open {
 		c.client.pacer.noteAbandoned(c, a)
-		if conn := a.conn.Load(); conn != nil && c.lingers {
+		if a.stream != nil {
+			a.stream.withdraw(a, c.lane.isWrite && !c.lingers && time.Until(a.deadline) > 0)
+			continue
+		} else if conn := a.conn.Load(); conn != nil && c.lingers {
 			time.AfterFunc(lingerTime, a.cancel)
 			continue
 		} else if conn != nil && c.resets {
@@ -438,7 +463,7 @@ func (c *call) abandonOpen() {
 
 func (c *call) discardNext(answers <-chan *attempt) *attempt {
 	a := <-answers
-	if a.close(); a.err == nil && c.method == http.MethodGet && a.expect(http.StatusOK, http.StatusNotFound) == nil {
+	if a.close(); a.err == nil && a.stream == nil && c.method == http.MethodGet && a.expect(http.StatusOK, http.StatusNotFound) == nil {
 		c.client.pacer.noteSuccess(c)
 	}
 	a.permit.release(ErrUnavailable)

@@ -50,6 +50,9 @@ type Config struct {
 	// SkipClusterCheck keeps the client from asking for /v1/topology, for a proxy that drops that request.
 	// It then cannot recognize a node of another cluster, and guesses which keys share a shard.
 	SkipClusterCheck bool
+	// DisableStream makes each call a plain HTTP request. By default, small calls share one WebSocket to each node
+	// that offers it. Transport and SkipClusterCheck also turn that off.
+	DisableStream bool
 }
 
 // A Client is safe for concurrent use. Concurrent calls have no defined order. Small ones whose context cannot end
@@ -82,6 +85,7 @@ func New(config Config) (*Client, error) {
 	if !limitsCalls {
 		config.MaxCalls, config.YieldStalledCalls = defaultMaxCalls, true
 	}
+	config.DisableStream = config.DisableStream || config.Transport != nil || config.SkipClusterCheck
 	switch {
 	case config.Timeout < time.Millisecond || config.Timeout > maxTimeout:
 		return nil, newError(ErrBadRequest, "Timeout must be from 1ms to %v, not %v", maxTimeout, config.Timeout)

@@ -205,6 +205,7 @@ func TestCloseEndsEverythingAndLeavesNoGoroutine(t *testing.T) {
 		c, key := newClient(t, distrikv.Config{}, nodeURL), fmt.Sprint(t.Name(), time.Now().UnixNano())
 		lock, watch, done := must(c.Lock(ctx, key)), must(c.Watch(ctx, key)), make(chan error)
 		must(c.Watch(ctx, key)) // nobody reads it
+		must(c.Get(ctx, key))   // it opens a stream
 		go func() { done <- errorOf(c.Wait(ctx, key, lock.Token())) }()
 		go func() { done <- errorOf(c.Lock(ctx, key)) }()
 		go func() { watch.Next(); done <- watch.Err() }()

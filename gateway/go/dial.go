@@ -34,14 +34,45 @@ func (w withValuesOf) Value(key any) any { return w.other.Value(key) }
 // Otherwise callers whose deadline is shorter than a handshake would begin many, and finish none.
 func (c *Client) dial(ofRequest context.Context, p pool, address string) (net.Conn, error) {
 	a := ofRequest.Value(attemptKey{}).(*attempt)
-	// Half leaves time for another node, even to a write that cannot be resent.
-	ctx, cancel := context.WithTimeout(withValuesOf{c.lifetime, ofRequest}, c.config.Timeout/2)
-	defer cancel()
-	conn, err := a.node.dials[p].run(ctx, a.ctx.Done(), func() (net.Conn, error) { return c.connect(ctx, a.node, address) })
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errDialTimeout
+	if p == callPool {
+		if conn := a.node.spare.Swap(nil); conn != nil {
+			return *conn, nil
+		}
 	}
-	return conn, err
+	ctx, cancel := c.dialContext(ofRequest)
+	defer cancel()
+	conn, err := a.node.dials[p].run(ctx, a.ctx.Done(), func() (net.Conn, error) {
+		if a.node.url.Scheme == "https" {
+			c.refreshShards()
+		}
+		return c.connect(ctx, a.node, address, &reply{node: a.node})
+	})
+	return conn, asDialError(err)
+}
+
+// dialContext has half of the timeout, which leaves time for another node, even to a write that cannot be resent.
+func (c *Client) dialContext(values context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(withValuesOf{c.lifetime, values}, c.config.Timeout/2)
+}
+
+func asDialError(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errDialTimeout
+	}
+	return err
+}
+
+// leaveSpare gives a checked connection to the next dial for calls, if that comes soon.
+func (n *node) leaveSpare(conn net.Conn) {
+	if !n.spare.CompareAndSwap(nil, &conn) {
+		rawOf(conn).Close()
+		return
+	}
+	time.AfterFunc(slowDial, func() {
+		if n.spare.CompareAndSwap(&conn, nil) {
+			rawOf(conn).Close()
+		}
+	})
 }
 
 // redial replaces a connection that a write has reset. Otherwise, on a slow link, the next write would lose its time to
@@ -55,17 +86,14 @@ func (c *Client) redial(n *node) {
 }
 
 // connect checks the node before any request can use the connection, because another cluster may have taken over the
-// address. With TLS, the certificate does that.
-func (c *Client) connect(ctx context.Context, n *node, address string) (net.Conn, error) {
-	if n.url.Scheme == "https" {
-		c.refreshShards()
-	}
+// address. With TLS, the certificate does that. Otherwise answer gets the topology.
+func (c *Client) connect(ctx context.Context, n *node, address string, answer *reply) (net.Conn, error) {
 	raw, err := n.silentAt.dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	overdue := time.AfterFunc(slowHandshake, func() { n.silentAt.add(raw) })
-	conn, answer := raw, &reply{node: n}
+	conn := raw
 	if n.url.Scheme == "https" {
 		conn, err = c.startTLS(ctx, raw, address)
 	} else if !c.config.SkipClusterCheck {

@@ -13,7 +13,7 @@ import (
 )
 
 // A fakeNode answers each request with its next handler, and repeats the last one. Probes do not count as requests.
-// It always reports the real node's topology.
+// It always reports the real node's topology, and refuses the stream.
 type fakeNode struct {
 	*httptest.Server
 	requests, probes atomic.Int32
@@ -25,6 +25,10 @@ func newFakeNode(t *testing.T, script ...http.HandlerFunc) *fakeNode {
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/topology" {
 			forward(w, r)
+			return
+		}
+		if r.URL.Path == "/v1/stream" {
+			http.NotFound(w, r)
 			return
 		}
 		handler := script[len(script)-1]

@@ -30,13 +30,12 @@ func fragilityOf(key string) fragility {
 	return 0
 }
 
-func keyRequest(typ *opType, key string) request {
+func (r *request) setKeyPath(typ *opType, key string) {
 	const route = "/v1/kv/"
-	r := request{method: typ.method, path: route + key + typ.suffix}
+	r.method, r.path = typ.method, route+key+typ.suffix
 	if escaped := url.PathEscape(key); escaped != key {
 		r.escapedPath = route + escaped + typ.suffix
 	}
-	return r
 }
 
 // checkPath returns nil if paths like the request's reach the node unchanged. It finds out once, with a get of a key
@@ -49,7 +48,8 @@ func (n *node) checkPath(ctx context.Context, transport http.RoundTripper, r *re
 	}
 	const maxKeyBytes = 480
 	key := r.key + strings.Repeat("x", maxKeyBytes+1) + [...]string{fragileEnd: "/", fragileInside: "//./"}[r.fragility]
-	probe, result := keyRequest(getOp, key), errPathChanges
+	probe, result := request{}, errPathChanges
+	probe.setKeyPath(getOp, key)
 	a := sendOnce(ctx, transport, n, &probe, token)
 	if a.err != nil {
 		return a.err

@@ -16,6 +16,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, er
 // Like every write, it also takes one condition such as [IfVersion], [IdempotencyKey] and [InSession].
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (Version, error) {
 	op := Op{typ: putOp, key: key, value: string(value)}.with(opts, writeKinds)
+	op.isBare = !op.options.has(kindIdempotency) // another call may get the stored result
 	result, err := c.doOrShare(ctx, op)
 	return result.Version, err
 }
@@ -68,19 +69,13 @@ func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
 	if op.typ.method == "" || op.isPrefix || op.options.ifValue != nil { // only a batch can express these
 		return c.doInBatch(ctx, op, o)
 	}
-	r := c.toRequest(&op)
-	if op.typ.isWrite {
-		r.query.addIfSet("ack", c.ack(o))
-		if err := r.markWrite(o.idempotencyKey, c.writesOnce(o)); err != nil {
-			return Result{}, err
-		}
-	} else {
-		r.query.addIfSet("read", o.read)
+	ops := []Op{op}
+	r, err := c.loneRequest(ops, o)
+	if err != nil {
+		return Result{}, err
 	}
-	o.applyTo(&r)
-	// Only the suffix makes "visits//incr" fragile. A batch takes no further request, unless a proxy refuses it.
-	for r.skipsPathCheck = r.fragility != fragilityOf(op.key); ; r.skipsPathCheck = false {
-		result, err := c.sendOp(ctx, &op, r)
+	for ; ; r.skipsPathCheck = false {
+		result, err := c.sendOp(ctx, &ops[0], r)
 		if err != errPathChanges {
 			return result, err
 		}
@@ -88,6 +83,37 @@ func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
 			return result, err
 		}
 	}
+}
+
+// loneRequest takes one operation.
+func (c *Client) loneRequest(ops []Op, o *options) (r request, err error) {
+	op := &ops[0]
+	r.fragility = fragilityOf(op.key + op.typ.suffix)
+	// Only the suffix makes "visits//incr" fragile. A batch takes no further request, unless a proxy refuses it.
+	r.skipsPathCheck = r.fragility != 0 && r.fragility != fragilityOf(op.key)
+	r.lane, r.key = c.shards.laneOf(ops...)
+	if !r.skipsPathCheck && isStoredAsGiven(op.options.contentType) {
+		r.onStream = c.streamCallOf(ops, o, false)
+	}
+	r.body, r.finishPlain = op.value, func(r *request) {
+		if op.describe(r); op.typ.isWrite {
+			r.query.addIfSet("ack", c.ack(o))
+		} else {
+			r.query.addIfSet("read", o.read)
+		}
+	}
+	if o.applyTo(&r); op.typ.isWrite {
+		err = r.markWrite(o.idempotencyKey, c.writesOnce(o))
+	}
+	return r, err
+}
+
+// streamCallOf leaves out waits and releases, which must not queue behind other calls.
+func (c *Client) streamCallOf(ops []Op, o *options, isAtomic bool) streamCall {
+	if c.config.DisableStream || o.pool != callPool {
+		return streamCall{}
+	}
+	return newStreamCall(ops, o, isAtomic, c.ack(o) != "")
 }
 
 func (c *Client) doInBatch(ctx context.Context, op Op, o *options) (Result, error) {
@@ -114,10 +140,16 @@ func (c *Client) sendOp(ctx context.Context, op *Op, r request) (result Result, 
 
 // toRequest returns the operation as a request of its own.
 func (c *Client) toRequest(op *Op) request {
-	o := op.options
-	r := keyRequest(op.typ, op.key)
-	r.body, r.fragility = op.value, fragilityOf(op.key+op.typ.suffix)
+	r := request{body: op.value, fragility: fragilityOf(op.key + op.typ.suffix)}
 	r.lane, r.key = c.shards.laneOf(*op)
+	op.describe(&r)
+	return r
+}
+
+// describe sets the method, the path, the query and the headers.
+func (op *Op) describe(r *request) {
+	o := op.options
+	r.setKeyPath(op.typ, op.key)
 	if op.typ == incrementOp {
 		r.query.add("by", strconv.FormatInt(op.by, 10))
 	}
@@ -128,11 +160,13 @@ func (c *Client) toRequest(op *Op) request {
 	r.setHeader("If-Match", o.ifMatch)
 	r.setHeader("If-None-Match", o.ifNoneMatch)
 	r.setHeader("Content-Type", o.contentType)
-	return r
 }
 
 // readReply takes the reply to the request of toRequest.
 func (op *Op) readReply(r *reply) (Result, error) {
+	if r.stream != nil {
+		return r.decoded.loneResult(op)
+	}
 	if r.StatusCode == http.StatusNotFound && r.reportedError().Code == ErrNotFound {
 		return Result{Entry: Entry{Key: op.key}, Missing: true}, nil
 	}

@@ -22,7 +22,10 @@ const (
 type node struct {
 	url        *url.URL
 	address    string // its host and port
+	isUnicode  bool   // its host name is, which only net/http can encode
 	silentAt   *silentAddresses
+	stream     atomic.Pointer[stream]   // the newest
+	spare      atomic.Pointer[net.Conn] // that a stream has opened in vain
 	dials      [poolCount]dialLimit
 	unanswered atomic.Int32  // attempts of the call pool
 	answers    atomic.Uint32 // that have ended a call
@@ -42,6 +45,7 @@ func newNode(at *url.URL) *node {
 		port = map[string]string{"http": "80", "https": "443"}[at.Scheme]
 	}
 	n := &node{url: at, address: net.JoinHostPort(strings.ToLower(at.Hostname()), port), silentAt: newSilentAddresses(at.Hostname())}
+	n.isUnicode = !isPrintableASCII(n.address)
 	for p := range n.dials {
 		n.dials[p].running = make(chan struct{}, maxDials)
 	}

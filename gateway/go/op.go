@@ -10,6 +10,7 @@ import (
 // An opType describes one operation of the HTTP API.
 type opType struct {
 	name    string // in a batch
+	number  uint64 // on a stream
 	method  string // of a request of its own, if it has one
 	suffix  string // of that request's path
 	takes   optionKind
@@ -17,12 +18,12 @@ type opType struct {
 }
 
 var (
-	getOp       = &opType{"get", http.MethodGet, "", 0, false}
-	putOp       = &opType{"put", http.MethodPut, "", kindCondition | kindTTL | kindLease | kindContentType, true}
-	deleteOp    = &opType{"delete", http.MethodDelete, "", kindCondition, true}
-	incrementOp = &opType{"increment", http.MethodPost, "/incr", kindCondition | kindTTL | kindMin | kindMax, true}
-	touchOp     = &opType{"touch", http.MethodPost, "/touch", kindCondition | kindTTL | kindLease, true}
-	checkOp     = &opType{"check", "", "", kindCondition, false}
+	getOp       = &opType{"get", wireGet, http.MethodGet, "", 0, false}
+	putOp       = &opType{"put", wirePut, http.MethodPut, "", kindCondition | kindTTL | kindLease | kindContentType, true}
+	deleteOp    = &opType{"delete", wireDelete, http.MethodDelete, "", kindCondition, true}
+	incrementOp = &opType{"increment", wireIncrement, http.MethodPost, "/incr", kindCondition | kindTTL | kindMin | kindMax, true}
+	touchOp     = &opType{"touch", wireTouch, http.MethodPost, "/touch", kindCondition | kindTTL | kindLease, true}
+	checkOp     = &opType{"check", wireCheck, "", "", kindCondition, false}
 )
 
 // An Op is one operation of a batch or a transaction. It has its own copy of the value, and can be used many times.
@@ -30,6 +31,7 @@ type Op struct {
 	typ      *opType
 	key      string
 	isPrefix bool
+	isBare   bool // its caller needs neither Created, nor the content type and the lease, which cost the node a lookup
 	value    string
 	by       int64
 	options  *options

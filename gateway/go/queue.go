@@ -53,6 +53,7 @@ func (q *Queue) Add(ctx context.Context, value []byte, opts ...Option) (id strin
 	if err != nil {
 		return "", err
 	}
+	puts[0].isBare = !add.options.has(kindIdempotency)
 	if _, err = q.client.do(ctx, puts[0], add.options); err != nil {
 		return "", err
 	}

@@ -17,17 +17,28 @@ var errSilence = errors.New("the node fell silent")
 
 // A reply is a node's answer to one attempt.
 type reply struct {
-	*http.Response
-	content   []byte // nil until the body is read
-	isPartial bool   // an operation of its batch has no result that nodes store
-	node      *node
-	sentAt    time.Time
-	timeLeft  time.Duration // of its call, before the download
-	cancel    context.CancelFunc
+	*http.Response // nil on a stream
+	stream         *stream
+	decoded        streamReply
+	content        []byte // nil until the body is read
+	isPartial      bool   // an operation of its batch has no result that nodes store
+	node           *node
+	sentAt         time.Time
+	timeLeft       time.Duration // of its call, before the download
+	cancel         context.CancelFunc
+}
+
+func (r *reply) status() int {
+	if r.stream != nil {
+		return r.decoded.status
+	}
+	return r.StatusCode
 }
 
 func (r *reply) close() {
-	r.cancel()
+	if r.stream == nil {
+		r.cancel()
+	}
 	if r.Response != nil {
 		r.Body.Close()
 	}

@@ -29,6 +29,9 @@ type request struct {
 	query          query
 	header         http.Header
 	body           string
+	idempotencyKey string
+	onStream       streamCall
+	finishPlain    func(*request) // adds what only a plain request needs; nil once it has
 	effect         effect
 	session        *Session
 	timeout        time.Duration // zero means the client's
@@ -84,11 +87,21 @@ func (r *request) markWrite(key string, automatic bool) error {
 	}
 	r.effect = unrepeatable
 	if key != "" {
-		r.effect = idempotent
-		r.setHeader("Idempotency-Key", key)
+		r.effect, r.idempotencyKey = idempotent, key
 	}
 	return nil
 }
+
+// makePlain must precede toHTTP.
+func (r *request) makePlain() {
+	if finish := r.finishPlain; finish != nil {
+		r.finishPlain = nil
+		finish(r)
+	}
+}
+
+// bytes is the size of the upload.
+func (r *request) bytes() int { return larger(len(r.body), r.onStream.bytes) }
 
 // toHTTP returns the request of an attempt that starts when the call has run for elapsed.
 func (r *request) toHTTP(n *node, token string, elapsed time.Duration) http.Request {
@@ -104,6 +117,9 @@ func (r *request) toHTTP(n *node, token string, elapsed time.Duration) http.Requ
 	out := http.Request{Method: r.method, URL: n.resolve(r.path, r.escapedPath, string(q)), Header: http.Header{}}
 	for name, values := range r.header {
 		out.Header[name] = values
+	}
+	if r.idempotencyKey != "" {
+		out.Header.Set("Idempotency-Key", r.idempotencyKey)
 	}
 	if token != "" {
 		out.Header.Set("Authorization", "Bearer "+token)

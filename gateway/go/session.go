@@ -26,6 +26,12 @@ func (s *Session) Merge(token string) error {
 	if !ok {
 		return newError(ErrBadRequest, "invalid session token %q", token)
 	}
+	s.merge(topology, seen)
+	return nil
+}
+
+// merge keeps the map.
+func (s *Session) merge(topology uint64, seen map[uint64]Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for shard, version := range s.seen {
@@ -34,7 +40,6 @@ func (s *Session) Merge(token string) error {
 		}
 	}
 	s.topology, s.seen = larger(s.topology, topology), seen
-	return nil
 }
 
 func parseSession(token string) (topology uint64, seen map[uint64]Version, ok bool) {

@@ -28,6 +28,7 @@ type shardMap struct {
 	primaries  atomic.Pointer[primaries]
 	count      atomic.Int32 // zero without a topology
 	freshUntil atomic.Pointer[time.Time]
+	nextRead   atomic.Pointer[time.Time]
 	learnedAt  atomic.Pointer[time.Time]
 }
 
@@ -184,10 +185,30 @@ func (c *Client) primaryOf(shard shardID) *node {
 	return n
 }
 
-// refreshShards reads the topology in the background if the map is old, but at most once a second.
+// offersStream takes the body of /v1/topology.
+func offersStream(content []byte) bool {
+	var topology struct{ Stream bool }
+	return json.Unmarshal(content, &topology) == nil && topology.Stream
+}
+
+// noteTopologyVersion takes the version that a node has reported.
+func (c *Client) noteTopologyVersion(version uint64) {
+	if known := c.shards.primaries.Load(); known == nil || known.version < version {
+		c.readShards()
+	}
+}
+
+// refreshShards reads the topology if the map is old.
 func (c *Client) refreshShards() {
-	until, soon := c.shards.freshUntil.Load(), time.Now().Add(time.Second)
-	if c.config.SkipClusterCheck || until != nil && time.Now().Before(*until) || !c.shards.freshUntil.CompareAndSwap(until, &soon) {
+	if until := c.shards.freshUntil.Load(); until == nil || time.Until(*until) <= 0 {
+		c.readShards()
+	}
+}
+
+// readShards reads the topology in the background, but at most once a second.
+func (c *Client) readShards() {
+	due, soon := c.shards.nextRead.Load(), time.Now().Add(time.Second)
+	if c.config.SkipClusterCheck || due != nil && time.Until(*due) > 0 || !c.shards.nextRead.CompareAndSwap(due, &soon) {
 		return
 	}
 	go func() {

@@ -57,12 +57,14 @@ func resetTimer(timer *time.Timer, d time.Duration) {
 func age(t time.Time) time.Duration { return larger(time.Since(t), time.Since(t.Round(0))) }
 
 // durationText rounds up to milliseconds.
-func durationText(d time.Duration) string {
+func durationText(d time.Duration) string { return strconv.FormatInt(ceilMs(d), 10) + "ms" }
+
+func ceilMs(d time.Duration) int64 {
 	ms := d.Milliseconds()
 	if d%time.Millisecond > 0 {
 		ms++
 	}
-	return strconv.FormatInt(ms, 10) + "ms"
+	return ms
 }
 
 // withEither returns a child of ctx that also ends with other.

@@ -76,7 +76,7 @@ func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, er
 		_, isKnown := tx.values[key]
 		if writes := tx.writes[key]; !isKnown && (len(writes) == 0 || !writes[0].replacesValue()) {
 			tx.values[key] = nil
-			gets = append(gets, OpGet(key))
+			gets = append(gets, Op{typ: getOp, key: key, isBare: true}.with(nil, 0))
 		}
 	}
 	results, err := tx.read(ctx, gets)
