@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
-	"time"
 )
 
 const keysPerRequest = 1000
@@ -180,29 +179,23 @@ func (c *Client) batch(ctx context.Context, ops []Op, o *options) []Result {
 	if contains(ops, addJobOp) || contains(ops, finishJobOp) {
 		return c.batchWithJobs(ctx, ops, o)
 	}
-	results, _ := c.sendBatch(ctx, ops, o)
-	return results
+	return c.sendBatch(ctx, ops, o, c.writesOnce(o))
 }
 
 // sendBatch resends all operations if one needs it, because the idempotency key identifies each by its position.
-// It also returns what is left of the timeout, or zero if the call has ended without a final answer.
-func (c *Client) sendBatch(ctx context.Context, ops []Op, o *options) (results []Result, timeLeft time.Duration) {
+func (c *Client) sendBatch(ctx context.Context, ops []Op, o *options, exactlyOnce bool) []Result {
 	progress := newBatchProgress(ops)
-	r, err := c.batchRequest(ops, o, false, c.writesOnce(o))
+	r, err := c.batchRequest(ops, o, false, exactlyOnce)
 	if err != nil {
-		return progress.finish(false, err), 0
+		return progress.finish(false, err)
 	}
-	endsEarly := r.effect == unrepeatable || r.isShared && r.effect == harmless // a shared get is repeated alone
 	inDoubt, err := c.exchange(ctx, r, func(answer *reply) error {
 		results, err := readResults(answer, ops)
 		if err == nil {
-			err = progress.take(results, endsEarly)
+			err = progress.take(results, r.effect == unrepeatable)
 			answer.isPartial = !progress.isSettled()
-		}
-		if !isTransient(err) {
-			timeLeft = answer.timeLeft
 		}
 		return err
 	})
-	return progress.finish(inDoubt, err), timeLeft
+	return progress.finish(inDoubt, err)
 }

@@ -73,9 +73,6 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 		r.preferred = c.primaryOf(r.lane.shards[0])
 	}
 	one, bytes := &call{request: r, client: c}, r.bytes()
-	if r.isShared {
-		bytes = 0
-	}
 	err = one.runInTurn(ctx, read, bytes)
 	// Too many large answers may have shared the link. Now that its size is known, this one can queue.
 	for i := 0; i < maxRestarts && isTransient(err) && ctx.Err() == nil && one.isWorthQueueing(); i++ {
@@ -346,7 +343,6 @@ func (c *call) launch(ctx context.Context, a *attempt, now time.Time) {
 // receive finishes an attempt that has its headers, or has failed.
 func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error) error {
 	c.forget(a)
-	a.timeLeft = larger(c.timeLeft(), c.minReplyTime())
 	succeeded := a.err == nil && a.status() < http.StatusMultipleChoices
 	for _, other := range c.open {
 		// A node that is cut off from the others still answers probes. Only the comparison shows it.

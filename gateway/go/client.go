@@ -33,7 +33,7 @@ type Config struct {
 	// A transfer may take longer while it progresses. A context's deadline always ends the call.
 	Timeout time.Duration
 	// MaxCalls is the number of calls that run at once, by default 256. The others queue, and so does a call
-	// between its attempts. Waits, watches, renewals and releases do not count. If it is set, calls share no batch.
+	// between its attempts. Waits, watches, renewals and releases do not count.
 	MaxCalls int
 	// YieldStalledCalls lets a call make way for others while its overdue request stays open, so that more than
 	// MaxCalls can be open. It is always on if MaxCalls is not set.
@@ -55,15 +55,13 @@ type Config struct {
 	DisableStream bool
 }
 
-// A Client is safe for concurrent use. Concurrent calls have no defined order. Small ones whose context cannot end
-// may share a batch.
+// A Client is safe for concurrent use. Concurrent calls have no defined order.
 type Client struct {
 	config      Config
 	nodes       *nodeSet
 	cluster     knownCluster
 	shards      shardMap
 	pacer       pacer
-	batcher     batcher
 	requests    *callQueue // each open one has a connection
 	calls       *callQueue // nil unless the caller has set MaxCalls
 	retries     *callQueue
@@ -94,8 +92,7 @@ func New(config Config) (*Client, error) {
 	case config.TLS != nil && config.Transport != nil:
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
-	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}, batcher: batcher{open: map[lane]*sharedBatch{}}}
-	c.batcher.stalled.byLane = map[lane]map[string]bool{}
+	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}}
 	c.config.TLS = config.TLS.Clone()
 	c.createQueues(limitsCalls)
 	for p := range c.transports {

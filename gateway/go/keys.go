@@ -9,7 +9,7 @@ import (
 // Get reads a key, or returns ErrNotFound. It takes [FromReplica] and [InSession].
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	op := Op{typ: getOp, key: key}.with(opts, readKinds)
-	return existing(c.doOrShare(ctx, op))
+	return existing(c.do(ctx, op, op.options))
 }
 
 // Put stores a value, and returns its version. It takes [TTL], [KeepTTL] or [WithLease], and [ContentType].
@@ -17,14 +17,14 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, er
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (Version, error) {
 	op := Op{typ: putOp, key: key, value: string(value)}.with(opts, writeKinds)
 	op.isBare = !op.options.has(kindIdempotency) // another call may get the stored result
-	result, err := c.doOrShare(ctx, op)
+	result, err := c.do(ctx, op, op.options)
 	return result.Version, err
 }
 
 // Delete removes a key, and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, error) {
 	op := Op{typ: deleteOp, key: key}.with(opts, writeKinds)
-	result, err := c.doOrShare(ctx, op)
+	result, err := c.do(ctx, op, op.options)
 	return err == nil && !result.Missing, err
 }
 
@@ -32,14 +32,14 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, 
 // It takes [Min], [Max], and a [TTL] for a new counter.
 func (c *Client) Increment(ctx context.Context, key string, by int64, opts ...Option) (int64, error) {
 	op := Op{typ: incrementOp, key: key, by: by}.with(opts, writeKinds)
-	result, err := c.doOrShare(ctx, op)
+	result, err := c.do(ctx, op, op.options)
 	return result.Counter, err
 }
 
 // Touch changes a key's expiry, and returns its new version or ErrNotFound. It needs [TTL] or [WithLease].
 func (c *Client) Touch(ctx context.Context, key string, opts ...Option) (Version, error) {
 	op := Op{typ: touchOp, key: key}.with(opts, writeKinds)
-	entry, err := existing(c.doOrShare(ctx, op))
+	entry, err := existing(c.do(ctx, op, op.options))
 	return entry.Version, err
 }
 

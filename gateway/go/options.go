@@ -83,7 +83,6 @@ type options struct {
 	pool      pool
 	timeout   time.Duration
 	isForLock bool // the write is idempotent and committed, whatever the client's settings are
-	isShared  bool // the batch has the calls of several callers
 }
 
 // noOptions is shared, and never changes.
@@ -113,7 +112,7 @@ func parseOptions(call string, allowed optionKind, given []Option) (*options, er
 func (o *options) has(kind optionKind) bool { return o.given&kind != 0 }
 
 func (o *options) applyTo(r *request) {
-	r.session, r.pool, r.timeout, r.isShared = o.session, o.pool, o.timeout, o.isShared
+	r.session, r.pool, r.timeout = o.session, o.pool, o.timeout
 	r.lane.fromReplica = o.read != "" && !r.lane.isWrite
 }
 

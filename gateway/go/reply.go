@@ -24,7 +24,6 @@ type reply struct {
 	isPartial      bool   // an operation of its batch has no result that nodes store
 	node           *node
 	sentAt         time.Time
-	timeLeft       time.Duration // of its call, before the download
 	cancel         context.CancelFunc
 }
 

@@ -41,7 +41,6 @@ type request struct {
 	preferred      *node  // nil means the primary of the lane's first shard
 	isStream       bool   // the body of a success is left unread
 	isNeverResent  bool   // by net/http, which resends a GET on each idle connection that hangs up
-	isShared       bool   // by small calls, which must not queue behind transfers
 	leavesSilent   bool   // it is unrepeatable, but fails as soon as its node is silent and another is not
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards

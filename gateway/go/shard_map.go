@@ -10,7 +10,7 @@ import (
 
 const (
 	slotCount = 16384
-	// After this time, a failure or a new connection makes the client read the topology again.
+	// After this time, a routed call, a failure or a new connection makes the client read the topology again.
 	shardMapAge = 10 * time.Second
 	// Without a topology, this many slots stand for a shard, because shards mostly own long ranges.
 	guessedSlots = slotCount / 8
@@ -29,7 +29,6 @@ type shardMap struct {
 	count      atomic.Int32 // zero without a topology
 	freshUntil atomic.Pointer[time.Time]
 	nextRead   atomic.Pointer[time.Time]
-	learnedAt  atomic.Pointer[time.Time]
 }
 
 type primaries struct {
@@ -129,8 +128,7 @@ func (m *shardMap) learn(content []byte) {
 	if json.Unmarshal(content, &topology) != nil || len(topology.Shards) == 0 {
 		return
 	}
-	now := time.Now()
-	owners, until := new([slotCount]shardID), now.Add(shardMapAge)
+	owners, until := new([slotCount]shardID), time.Now().Add(shardMapAge)
 	addresses, learned := map[string]string{}, &primaries{topology.Version, map[shardID]string{}}
 	for _, n := range topology.Nodes {
 		addresses[n.Name] = strings.ToLower(n.HTTP)
@@ -149,20 +147,6 @@ func (m *shardMap) learn(content []byte) {
 	m.owners.Store(owners)
 	m.count.Store(int32(len(topology.Shards)))
 	m.freshUntil.Store(&until)
-	m.learnedAt.Store(&now)
-}
-
-// knowsShards reports whether the map is recent, and keeps it so. An old one lasts as long as reading the next may take.
-func (c *Client) knowsShards() bool {
-	learnedAt := c.shards.learnedAt.Load()
-	if learnedAt == nil {
-		return false
-	}
-	age := time.Since(*learnedAt)
-	if age >= shardMapAge {
-		c.refreshShards()
-	}
-	return age < shardMapAge+c.nodes.probeTimeout
 }
 
 // primaryOf returns nil unless the shard's primary is known, and is one of several nodes of the client.

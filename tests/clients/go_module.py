@@ -202,7 +202,7 @@ class Service(SystemTest):
         self.assertEqual(service.returncode, 0)
 
 
-class SharedBatches(SystemTest):
+class ConcurrentCalls(SystemTest):
     """go_counters.go, under the race detector. It checks each sum itself."""
 
     program = go_door.BUILD / "counters-race"
