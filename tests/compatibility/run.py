@@ -22,6 +22,7 @@ from system_test import SystemTest  # noqa: E402
 
 LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
 RELEASE = "0c52350"
+OF_SHARED_BATCHES = ("batcher_test.go", "yield_test.go")  # the Go client no longer has them
 DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
@@ -42,7 +43,8 @@ def setUpModule() -> None:
         shutil.rmtree(checkout / library)
         shutil.copytree(ROOT / library, checkout / library, ignore=shutil.ignore_patterns("*_test.go"))
     for test in unchanged.glob("gateway/go/*_test.go"):
-        shutil.copy(test, checkout / "gateway/go")
+        if test.name not in OF_SHARED_BATCHES:
+            shutil.copy(test, checkout / "gateway/go")
     for folder in "build/tools", "build/released", "../shared":
         (checkout / folder).symlink_to(ROOT / folder)
     for edit in DIFFERENCES.get("intended", []) + DIFFERENCES.get("internal", []):
