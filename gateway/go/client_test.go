@@ -222,3 +222,37 @@ func TestCloseEndsEverythingAndLeavesNoGoroutine(t *testing.T) {
 		return !strings.Contains(profile.String(), "closed-client")
 	})
 }
+
+func TestATransactionOnOneKeyIsAGetAndAConditionalPut(t *testing.T) {
+	key := ownPrefix(t)
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		body := must(io.ReadAll(r.Body))
+		if bytes.Contains(body, []byte(`"atomic":true`)) {
+			t.Errorf("got the batch %s", body)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		forward(w, r)
+	})
+	extend := func(c *distrikv.Client, meanwhile func(), opts ...distrikv.Option) error {
+		return c.Transact(ctx, func(tx *distrikv.Tx) error {
+			value, _ := tx.Get(ctx, key)
+			meanwhile()
+			tx.Put(key, append(value, 'x'), opts...)
+			return nil
+		})
+	}
+	for _, c := range []*distrikv.Client{client, newClient(t, distrikv.Config{AtMostOnce: true}, node.URL)} {
+		changes := []distrikv.Op{distrikv.OpPut(key, nil), distrikv.OpDelete(key), distrikv.OpPut(key, []byte("a"))}
+		must(client.Delete(ctx, key))
+		is(t, extend(c, func() {
+			if len(changes) > 0 {
+				must(client.Do(ctx, changes[0]))
+				changes = changes[1:]
+			}
+		}), nil)
+		equal(t, string(must(client.Get(ctx, key)).Value), "ax")
+	}
+	var failure *distrikv.Error
+	equal(t, errors.As(extend(client, func() {}, distrikv.WithLease("1-1-1-60000")), &failure), true)
+	equal(t, fmt.Sprint(failure.Code, failure.Index), fmt.Sprint(distrikv.ErrLeaseEnded, 0))
+}

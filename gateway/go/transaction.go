@@ -12,7 +12,7 @@ import (
 // A Tx is one run of a transaction's function. Its reads see its writes, which are buffered until the commit.
 // It is safe for concurrent use, and valid only until the function returns.
 //
-// Each read is an atomic batch that also checks all earlier reads, so the function never sees half of another
+// Each read also checks all earlier reads in the same atomic batch, so the function never sees half of another
 // transaction. A failed read fails the transaction, even if the function ignores the error.
 type Tx struct {
 	client  *Client
@@ -248,6 +248,15 @@ func (tx *Tx) commit(ctx context.Context) error {
 
 // execute runs the operations if no earlier read has changed.
 func (tx *Tx) execute(ctx context.Context, ops []Op) ([]Result, error) {
+	if op, isLone := tx.asLoneOp(ops); isLone {
+		results := tx.client.sendBatch(ctx, []Op{op}, tx.options, true)
+		if err := results[0].Err; isAny(err, ErrConditionFailed) {
+			return nil, conflictOver(op.key)
+		} else if err == nil || isTransient(err) || isInterruption(err) {
+			return results, err
+		}
+		// Nothing was written. The atomic batch tells which operation has failed, or that a read has changed as well.
+	}
 	checks := len(tx.checks)
 	results, err := tx.client.atomic(ctx, append(tx.checks[:checks:checks], ops...), tx.options, true)
 	if err == nil {
@@ -256,9 +265,32 @@ func (tx *Tx) execute(ctx context.Context, ops []Op) ([]Result, error) {
 	var failure *Error
 	if errors.As(err, &failure) && failure.Index >= 0 {
 		if failure.Index < checks && failure.Code == ErrConditionFailed {
-			return nil, newError(ErrConflict, "%q changed during the transaction; nothing was written", tx.checks[failure.Index].key)
+			return nil, conflictOver(tx.checks[failure.Index].key)
 		}
 		failure.Index = larger(failure.Index-checks, -1)
 	}
 	return nil, err
+}
+
+// asLoneOp finds a step that needs no atomic batch, so that the node can group it with other calls:
+// the first read of one key, or one put of the only key that was read.
+func (tx *Tx) asLoneOp(ops []Op) (op Op, isLone bool) {
+	if len(ops) != 1 || ops[0].isPrefix || len(tx.checks) > 1 {
+		return op, false
+	}
+	if op = ops[0]; len(tx.checks) == 0 {
+		return op, op.typ == getOp
+	}
+	check := &tx.checks[0]
+	if op.typ != putOp || op.options.hasCondition() || check.isPrefix || check.key != op.key {
+		return op, false
+	}
+	conditional := *op.options
+	conditional.ifMatch, conditional.ifNoneMatch = check.options.ifMatch, check.options.ifNoneMatch
+	op.options, op.isBare = &conditional, true
+	return op, true
+}
+
+func conflictOver(key string) error {
+	return newError(ErrConflict, "%q changed during the transaction; nothing was written", key)
 }
