@@ -93,3 +93,16 @@ func TestALockTakesFiveRequestsAndItsReleaseAnswersItsWait(t *testing.T) {
 	<-ended // the last wait has had no answer
 	equal(t, node.requests.Load(), 5*locks)
 }
+
+func TestABriefLockNeedsNoWait(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, forward)
+	c := newClient(t, distrikv.Config{}, node.URL)
+	eventually(t, "a lock takes four requests", func() bool {
+		before := node.requests.Load()
+		lock := must(c.Lock(ctx, t.Name(), distrikv.TTL(time.Hour)))
+		time.Sleep(10 * time.Millisecond)
+		is(t, lock.Unlock(ctx), nil)
+		return node.requests.Load() == before+4
+	})
+}

@@ -9,6 +9,9 @@ import (
 // Timers stop while the machine sleeps, so a holder also looks at the clock this often.
 const trustCheckInterval = time.Second
 
+// Most locks are released within this time, and then need no wait for their key. The release still finds a loss.
+const followAfter = 100 * time.Millisecond
+
 var errReleased error = newError(ErrLockLost, "the lock was released")
 
 // A Lock is a key that is attached to a lease of its own. It is safe for concurrent use.
@@ -194,7 +197,7 @@ func (l *Lock) observe(entry Entry, known Version) {
 
 func (l *Lock) followKey(following context.Context) {
 	var refused refusals
-	for l.ctx.Err() == nil {
+	for sleep(l.ctx, followAfter); l.ctx.Err() == nil; {
 		known, started := l.currentVersion(), time.Now()
 		entry, err := l.client.Wait(following, l.key, known)
 		if time.Since(started) > refusalGrace { // the wait was accepted, so an earlier refusal has not lasted
