@@ -249,12 +249,12 @@ func positionOfPong(payload []byte) int64 {
 }
 
 // messageHead reads what precedes the replies.
-func (u *unpacker) messageHead() (timeMs int64, topologyVersion uint64) {
+func (u *unpacker) messageHead() (clock time.Duration, topologyVersion uint64) {
 	fields := u.array()
-	timeMs, topologyVersion = int64(u.uint()), u.uint()
-	u.require(fields >= 2 && timeMs >= 0)
+	clock, topologyVersion = time.Duration(u.uint())*time.Millisecond, u.uint()
+	u.require(fields >= 2 && clock >= 0)
 	u.skip(fields - 2)
-	return timeMs, topologyVersion
+	return clock, topologyVersion
 }
 
 func (u *unpacker) replyHead() (fields int, kind, id uint64) {

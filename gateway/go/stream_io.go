@@ -143,14 +143,14 @@ func (s *stream) onPingOrPong(opcode byte, payload []byte) {
 
 // onMessage leaves the decoding of each reply to its caller. It returns false if the message is malformed.
 func (s *stream) onMessage(u *unpacker) bool {
-	timeMs, topologyVersion := u.messageHead()
+	clock, topologyVersion := u.messageHead()
 	if u.failed {
 		return false
 	}
 	s.client.noteTopologyVersion(topologyVersion)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clockZero, s.lastReplies = s.lastHeard().Add(-time.Duration(timeMs)*time.Millisecond), 0
+	s.clockZero, s.lastReplies = s.lastHeard().Add(-clock), 0
 	for ; len(u.rest) > 0; s.lastReplies++ {
 		id, content := u.nextReply()
 		if a := s.attempts[id]; a != nil && !u.failed {
