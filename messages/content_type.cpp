@@ -6,6 +6,7 @@
 
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
+#include "messages/stream.hpp"
 
 namespace dkv {
 
@@ -55,6 +56,23 @@ std::size_t token_bytes(std::string_view text) {
   return bytes;
 }
 
+/// Makes `of_type` the result of the operation for the type of `result`.
+void describe_type(const OperationResult& result, OperationResult& of_type) {
+  of_type = {};
+  of_type.code = result.code;
+  of_type.version = result.version;
+  if (result.code != Errc::ok) {
+    of_type.message = result.message;
+    of_type.moved = result.moved;
+  }
+  if (result.content_type) of_type.value = *result.content_type;
+  // The lease travels in fields that older clients ignore here. Its TTL is in the get's own result.
+  if (const auto lease = result.lease_id ? parse_lease(*result.lease_id) : std::nullopt) {
+    of_type.version = lease->version;
+    of_type.ttl_ms = lease->slot.value + 1U;
+  }
+}
+
 }  // namespace
 
 bool is_token(std::string_view text) { return !text.empty() && token_bytes(text) == text.size(); }
@@ -96,6 +114,12 @@ TypedPlaces part_types(std::vector<Operation>& operations) {
 
 TypedPlaces join_types(std::vector<Operation>& operations) {
   TypedPlaces typed;
+  stream::join_types(operations, typed);
+  return typed;
+}
+
+void stream::join_types(std::vector<Operation>& operations, TypedPlaces& typed) {
+  typed.clear();
   std::size_t joined = 0;
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const Operation& operation = operations[i];
@@ -112,31 +136,21 @@ TypedPlaces join_types(std::vector<Operation>& operations) {
     }
   }
   operations.resize(joined);
-  return typed;
 }
 
 void part_types(std::vector<OperationResult>& results, const TypedPlaces& typed) {
   if (typed.empty()) return;
-  std::vector<OperationResult> parted;
-  parted.reserve(results.size() + typed.size());
-  auto next = typed.begin();
-  for (std::uint32_t i = 0; i < results.size(); ++i) {
-    parted.push_back(std::move(results[i]));
-    if (next == typed.end() || *next != i) continue;
-    ++next;
-    const OperationResult& last = parted.back();
-    OperationResult of_type = OperationResult::failed(last.code, last.message);
-    of_type.version = last.version;
-    of_type.moved = last.moved;
-    if (last.content_type) of_type.value = *last.content_type;
-    // The lease travels in fields that older clients ignore here. Its TTL is in the get's own result.
-    if (const auto lease = parse_lease(last.lease())) {
-      of_type.version = lease->version;
-      of_type.ttl_ms = lease->slot.value + 1U;
+  // From the back, so that each result moves only once. A failed request may have fewer results.
+  auto types = static_cast<std::size_t>(std::ranges::lower_bound(typed, results.size()) - typed.begin());
+  std::size_t place = results.size();
+  results.resize(place + types);
+  while (types > 0) {
+    if (typed[types - 1] == --place) {
+      describe_type(results[place], results[place + types]);
+      --types;
     }
-    parted.push_back(std::move(of_type));
+    if (types > 0) results[place + types] = std::move(results[place]);
   }
-  results = std::move(parted);
 }
 
 void join_types(std::vector<OperationResult>& results, const TypedPlaces& typed) {

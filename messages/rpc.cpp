@@ -5,6 +5,7 @@
 
 #include "messages/codec/fields.hpp"
 #include "messages/codec/pack_operation.hpp"
+#include "messages/codec/pack_request.hpp"
 #include "messages/codec/pack_status.hpp"
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
@@ -467,6 +468,11 @@ std::string encode(const Request& request) {
   return bytes;
 }
 
+void read_operations_body(Unpacker& in, bool has_session, Request& request) {
+  read_operations(in, request);
+  if (has_session) request.session = read_session(in, Type::operations);
+}
+
 Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id) {
   thread_local Unpacker in;
   in.parse(bytes, kMaxRequestTokens);
@@ -501,12 +507,9 @@ Result<std::vector<ScanItem>> decode_items(std::string_view value) {
   return items;
 }
 
-std::string encode(const Reply& reply) {
-  std::string bytes;
-  Packer out(bytes);
+void pack_reply(Packer& out, const Reply& reply) {
   std::visit(
       [&](const auto& body) {
-        bytes.reserve(most_bytes(body));
         const bool has_session = reply.session != nullptr && may_have_session(type_of(body));
         out.array(kReplyFields + (has_session ? 1 : 0))
             .uint(kVersion)
@@ -516,6 +519,13 @@ std::string encode(const Reply& reply) {
         if (has_session) pack_session(out, *reply.session);
       },
       reply.body);
+}
+
+std::string encode(const Reply& reply) {
+  std::string bytes;
+  bytes.reserve(std::visit([](const auto& body) { return most_bytes(body); }, reply.body));
+  Packer out(bytes);
+  pack_reply(out, reply);
   return bytes;
 }
 
