@@ -253,11 +253,7 @@ Result<rpc::Request> read_batch_with(simdjson::dom::parser& parser, std::string_
     if (!read) return in_operation(index, read.error());
     ++index;
   }
-  if (!request.atomic && has_check_and_write(request.operations)) {
-    return bad(
-        "a check stops the writes beside it only in an atomic batch; set 'atomic' to true, or send the check "
-        "separately");
-  }
+  if (!request.atomic && has_check_and_write(request.operations)) return bad(kCheckNeedsAtomic);
   request.owner = reader.owner();
   if (jobs == nullptr || !*jobs) return request;
   if (const auto expanded = (*jobs)->expand(request); !expanded) return expanded.error();

@@ -14,6 +14,10 @@ namespace dkv::http {
 
 class BatchJobs;
 
+inline constexpr std::string_view kCheckNeedsAtomic =
+    "a check stops the writes beside it only in an atomic batch; set 'atomic' to true, or send the check "
+    "separately";
+
 /// The request that a body asks for, owner included. Errors: bad_request, with the operation that is wrong;
 /// too_large for a job. It sets `*jobs` if the batch adds or finishes jobs, and refuses that if `jobs` is null.
 Result<rpc::Request> read_batch(std::string_view body, std::shared_ptr<BatchJobs>* jobs = nullptr);

@@ -14,6 +14,7 @@
 #include "gateway/server/http/kv/handlers.hpp"
 #include "gateway/server/http/kv/key_request.hpp"
 #include "gateway/server/http/kv/range_delete.hpp"
+#include "gateway/server/http/protocol/pages.hpp"
 #include "gateway/server/http/queues/dead_jobs.hpp"
 #include "gateway/server/http/queues/job_api.hpp"
 #include "gateway/server/http/queues/job_list.hpp"
@@ -71,6 +72,7 @@ Route job_route(std::string_view path, std::vector<std::string_view> methods) {
       {"/v1/kv", {"GET", "HEAD"}, kUsers, handle_scan, ThreadKind::worker, Route::Kind::scan},
       {"/v1/kv", {"DELETE"}, kUsers, handle_delete_range, ThreadKind::worker, Route::Kind::scan},
       {"/v1/batch", {"POST"}, kUsers, nullptr, ThreadKind::event_loop, Route::Kind::batch},
+      {kCallStreamPath, {"GET"}, kUsers, handle_call_stream, ThreadKind::event_loop, Route::Kind::upgrade},
       {kFilePrefix,
        {"GET", "HEAD", "PUT", "POST", "DELETE", "LOCK", "UNLOCK"},
        kUsers,

@@ -33,6 +33,7 @@ struct Route {
     batch,    ///< the fast path: BatchRequest, without a handler
     job,      ///< the fast path: read_job_request(), without a handler
     stream,   ///< `handler` opens an event stream
+    upgrade,  ///< `handler` opens a WebSocket for calls
   };
 
   std::string_view path;

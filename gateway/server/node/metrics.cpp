@@ -376,6 +376,7 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
       status.topology_version);
   one("distrikv_http_connections", "gauge", "Open HTTP connections.", levels.http_connections);
   one("distrikv_http_streams", "gauge", "Open HTTP watch streams.", levels.http_streams);
+  one("distrikv_call_streams", "gauge", "Open connections to /v1/stream.", levels.call_streams);
   one("distrikv_http_waiting_requests", "gauge", "Open HTTP requests with the parameter wait.",
       levels.http_waits);
   page.family("distrikv_queue_claims_total", "counter",

@@ -29,6 +29,7 @@ struct NodeLevels {
   std::uint64_t disk_bytes = 0;
   std::uint64_t http_connections = 0;
   std::uint64_t http_streams = 0;
+  std::uint64_t call_streams = 0;
   std::uint64_t http_waits = 0;
   std::uint64_t queue_claims_won = 0;
   std::uint64_t queue_claims_lost = 0;

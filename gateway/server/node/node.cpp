@@ -505,6 +505,7 @@ class RunningNode final : public Node {
     }
     levels.http_connections = http_->open().connections;
     levels.http_streams = http_->open().streams;
+    levels.call_streams = http_->open().call_streams;
     levels.http_waits = http_->open().waits;
     const jobs::QueueTotals& queues = http_->queue_totals();
     levels.queue_claims_won = queues.claims_won;

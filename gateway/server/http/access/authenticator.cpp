@@ -83,4 +83,9 @@ Result<Caller> authenticate(const AccessControl& access, const Request& request,
   return caller;
 }
 
+Result<Caller> authenticate_again(const AccessControl& access, Login& login) {
+  if (login.generation == access.generation()) return login.caller;
+  return caller_of_token(access, std::string(login.token), login);
+}
+
 }  // namespace dkv::http

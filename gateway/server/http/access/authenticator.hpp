@@ -27,5 +27,7 @@ const Caller& anonymous_caller();
 /// password.
 Result<Caller> authenticate(const AccessControl& access, const Request& request, const Route* route,
                             Login& login);
+/// The present user of the token that `login` has accepted last. Errors: unauthenticated, unavailable.
+Result<Caller> authenticate_again(const AccessControl& access, Login& login);
 
 }  // namespace dkv::http

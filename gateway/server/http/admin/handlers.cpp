@@ -45,6 +45,7 @@ Many keys
   curl -N 'HOST/v1/watch?prefix=user/'                   stream changes
   curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
   curl HOST/v1/batch -d '{"atomic": true, "operations": [...]}'    a transaction: all or nothing, on any keys
+  ws://HOST/v1/stream                                    a WebSocket for many small calls, for client libraries
 
 Leases
   curl -X POST 'HOST/v1/leases?ttl=15s'                  create a lease and get its id
@@ -173,7 +174,8 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   const auto decoded = decode_topology(encoded->encoded, encoded->site);
   if (!decoded)
     return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});
-  return json_answer(topology_json(*decoded));
+  // This field describes the node that answers, so the command line's topology lacks it.
+  return json_answer(topology_json(*decoded).insert(1, R"("stream":true,)"));
 }
 
 }  // namespace dkv::http

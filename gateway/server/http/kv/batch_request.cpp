@@ -13,6 +13,7 @@
 #include "gateway/server/http/protocol/pages.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/order_guard.hpp"
+#include "messages/own_bytes.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/atomic_batch.hpp"
 
@@ -71,6 +72,18 @@ Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context,
   return batch;
 }
 
+[[gnu::noinline]] std::unique_ptr<BatchRequest> BatchRequest::of_stream(const rpc::Request& request,
+                                                                        bool fixed_order) {
+  auto batch = std::make_unique<BatchRequest>();
+  const auto bytes = std::make_shared<std::string>();
+  batch->request_ = request;
+  own_bytes(batch->request_.operations, *bytes);
+  batch->request_.owner = bytes;
+  batch->fixed_order_ = fixed_order;
+  batch->has_writes_ = rpc::has_writes(request);
+  return batch;
+}
+
 Result<void> BatchRequest::take_batch(const Request& request, const Target& target) {
   if (auto none = expect_no_parameters(target); !none) return none;
   auto parsed = read_batch(request.body, &jobs_);
@@ -123,6 +136,7 @@ Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target
 }
 
 [[gnu::noinline]] bool BatchRequest::Room::cover(std::size_t bytes) {
+  if (gate == nullptr) return false;
   const std::lock_guard lock(mutex);
   if (bytes > granted_bytes) return gate->reserve(share, sender, bytes);
   if (bytes > share.amount()) gate->count(share, sender, bytes);

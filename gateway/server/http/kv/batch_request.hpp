@@ -27,6 +27,11 @@ class BatchRequest {
   /// Parses and authorizes. Errors: bad_request; those of AuthorizedBackend.
   static Result<std::unique_ptr<BatchRequest>> read(const Context& context, const Request& request,
                                                     const Target& target, std::string_view page_origin);
+  /// Copies a stream's call, which has been authorized. It reserves nothing, so it may read only kSmallBytes.
+  /// It needs no start(), and its reply no finish(). `fixed_order`: see CallOptions.
+  static std::unique_ptr<BatchRequest> of_stream(const rpc::Request& request, bool fixed_order);
+  /// Whether it has ended early, because it could not reserve memory for its values.
+  bool lacks_room() const { return room_->is_refused; }
 
   /// What it must reserve for its answer before it starts.
   std::size_t answer_bytes() const { return answer_bytes_; }
@@ -67,7 +72,7 @@ class BatchRequest {
     /// Makes `share` cover `bytes`. What was granted at the start is never refused.
     bool cover(std::size_t bytes);
 
-    const Gate* gate = nullptr;
+    const Gate* gate = nullptr;  // null: it can cover nothing
     SenderId sender = 0;
     std::size_t granted_bytes = 0;
     std::mutex mutex;  // guards share

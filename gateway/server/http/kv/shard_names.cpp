@@ -17,10 +17,20 @@ std::optional<Moved> owner_in(const TopologyPtr& topology, std::string_view key)
 }
 }  // namespace
 
+[[gnu::always_inline]] inline const Topology* ShardNames::known() {
+  thread_local TopologyPtr topology;  // spares each answer the lock
+  if (topology.get() != latest_) topology = current();
+  return topology.get();
+}
+
+ShardId ShardNames::id_of(std::string_view key) {
+  const Topology* topology = known();
+  return topology != nullptr ? topology->slots[slot_of(key).value] : ShardId{};
+}
+
 std::string_view ShardNames::of(std::string_view key) {
-  thread_local TopologyPtr known;  // spares each answer the lock
-  if (known.get() != latest_) known = current();
-  const auto* shard = known ? known->find_shard(known->slots[slot_of(key).value]) : nullptr;
+  const Topology* topology = known();
+  const auto* shard = topology ? topology->find_shard(topology->slots[slot_of(key).value]) : nullptr;
   return shard ? std::string_view(shard->name) : std::string_view();
 }
 
@@ -44,8 +54,8 @@ bool ShardNames::learn(const rpc::Reply& reply) {
   if (!decoded) return false;
   const std::lock_guard lock(mutex_);
   topology_ = std::make_shared<const Topology>(std::move(*decoded));
-  latest_ = topology_.get();
   version_ = topology_->version;
+  latest_ = topology_.get();
   return true;
 }
 

@@ -22,6 +22,10 @@ class ShardNames {
   /// By what has been learned last; "" while no topology is known. Never waits. The view is valid until this
   /// thread's next call.
   std::string_view of(std::string_view key);
+  /// Likewise; zero while no topology is known.
+  ShardId id_of(std::string_view key);
+  /// Of that topology, or 0.
+  std::uint64_t version() const { return latest_ != nullptr ? version_.load() : 0; }
   /// True for one caller each second, who then asks question() and has its reply learned.
   bool claim_refresh(std::chrono::steady_clock::time_point now);
   static rpc::Request question();
@@ -46,6 +50,7 @@ class ShardNames {
   using Clock = std::chrono::steady_clock;
 
   TopologyPtr current();
+  inline const Topology* known();
 
   Backend& backend_;
   std::mutex mutex_;

@@ -35,6 +35,7 @@ constexpr std::pair<int, std::string_view> kStatusTexts[] = {
     {417, "417 Expectation Failed"},
     {422, "422 Unprocessable Entity"},
     {423, "423 Locked"},
+    {426, "426 Upgrade Required"},
     {429, "429 Too Many Requests"},
     {431, "431 Request Header Fields Too Large"},
     {503, "503 Service Unavailable"},

@@ -108,15 +108,23 @@ std::string session_text(const Session& session) {
   return session == Session{} ? std::string(kNew) : to_string(session);
 }
 
-std::string_view idempotency_key_of(const Fields& fields) {
-  const std::string_view name = fields.idempotency_key.value_or("");
+namespace {
+std::string_view without_quotes(std::string_view name) {
   const bool is_quoted = name.size() >= 2 && name.front() == '"' && name.back() == '"';
   return is_quoted ? name.substr(1, name.size() - 2) : name;
 }
+}  // namespace
+
+std::string_view idempotency_key_of(const Fields& fields) {
+  return without_quotes(fields.idempotency_key.value_or(""));
+}
 
 Result<OnceId> once_id(const Fields& fields) {
-  if (!fields.idempotency_key) return OnceId{};
-  const std::string_view name = idempotency_key_of(fields);
+  return fields.idempotency_key ? once_id(*fields.idempotency_key) : OnceId{};
+}
+
+Result<OnceId> once_id(std::string_view idempotency_key) {
+  const std::string_view name = without_quotes(idempotency_key);
   if (!name.empty() && name.size() <= kMaxIdempotencyKeyBytes) return OnceId::of(name);
   return Error{Errc::bad_request, "Idempotency-Key must have 1 to 255 characters"};
 }

@@ -68,5 +68,7 @@ std::string_view idempotency_key_of(const Fields& fields);
 
 /// By Idempotency-Key; nothing where the write has no name. Errors: bad_request.
 Result<OnceId> once_id(const Fields& fields);
+/// The same for that header's value.
+Result<OnceId> once_id(std::string_view idempotency_key);
 
 }  // namespace dkv::http

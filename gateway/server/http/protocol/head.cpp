@@ -103,7 +103,9 @@ class HeadParser {
   std::optional<Refusal> header();
   std::optional<Refusal> finish();
   std::optional<Refusal> known_header(std::string_view name, std::string_view value);
+  void connection_header(std::string_view value);
   void access_header(std::string_view name, std::string_view value);
+  void upgrade_header(std::string_view name, std::string_view value);
   std::optional<Refusal> content_length(std::string_view value);
   static std::optional<Refusal> once(std::string_view name, std::string_view value,
                                      std::optional<std::string_view>& field);
@@ -194,8 +196,7 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     }
     head_.expect_continue = true;
   } else if (same_name(name, "Connection")) {
-    asked_close_ = asked_close_ || holds_token(value, "close");
-    asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
+    connection_header(value);
   } else if (same_name(name, "Host")) {
     if (has_host_) return bad_head("there are two Host headers");
     if (!is_host_field(value)) return bad_head("the Host header must be HOST or HOST:PORT");
@@ -263,6 +264,26 @@ void HeadParser::access_header(std::string_view name, std::string_view value) {
     fields.is_preflight = true;
   } else if (same_name(name, "Pragma")) {
     fields.has_pragma = true;
+  } else {
+    upgrade_header(name, value);
+  }
+}
+
+void HeadParser::connection_header(std::string_view value) {
+  asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
+  if (same_name(value, "keep-alive")) return;
+  asked_close_ = asked_close_ || holds_token(value, "close");
+  if (holds_token(value, "upgrade")) head_.fields.upgrade.is_in_connection = true;
+}
+
+void HeadParser::upgrade_header(std::string_view name, std::string_view value) {
+  auto& upgrade = head_.fields.upgrade;
+  if (same_name(name, "Upgrade")) {
+    upgrade.asks_for_websocket = !head_.http_1_0 && holds_token(value, "websocket");
+  } else if (same_name(name, "Sec-WebSocket-Key")) {
+    upgrade.key = value;
+  } else if (same_name(name, "Sec-WebSocket-Version")) {
+    upgrade.is_version_13 = value == "13";
   }
 }
 

@@ -70,6 +70,13 @@ struct Fields {
   bool repeats_authorization = false;
   std::optional<std::string_view> authorization;
   std::optional<std::string_view> watch_cookies;  // a Cookie header that has one
+  /// For a WebSocket.
+  struct {
+    std::string_view key;
+    bool asks_for_websocket = false;  // with HTTP/1.1
+    bool is_in_connection = false;    // the header Connection names it
+    bool is_version_13 = false;
+  } upgrade;
 
   /// Browsers always say so for a write, and over HTTPS for a read too.
   bool is_from_page() const { return origin || fetch_site; }

@@ -96,7 +96,9 @@ std::optional<Answer> Pages::refusal(const Request& request, const Target& targe
     return foreign_host(*fields.host);
   const bool is_read = request.is_read() || request.method == "OPTIONS";
   const bool writes_by_get = request.method == "GET" && (target.path == "/set" || target.path == "/delete");
-  if (is_read && !writes_by_get) return std::nullopt;
+  // Any page may open a WebSocket, and CORS does not apply to it.
+  const bool opens_stream = fields.upgrade.asks_for_websocket && target.path == kCallStreamPath;
+  if (is_read && !writes_by_get && !opens_stream) return std::nullopt;
   if (fields.origin) {
     if (is_allowed(*fields.origin) || is_ours(*fields.origin, fields.host.value_or(""))) return std::nullopt;
     if (is_same_origin_behind_proxy(request, *fields.origin)) return std::nullopt;

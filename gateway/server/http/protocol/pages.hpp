@@ -14,6 +14,8 @@
 
 namespace dkv::http {
 
+inline constexpr std::string_view kCallStreamPath = "/v1/stream";
+
 class Pages {
  public:
   /// `allowed`: origins such as "https://app.example.org", or "*" for any. `own`: the host that clients know

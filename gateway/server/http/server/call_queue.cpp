@@ -107,7 +107,7 @@ bool CallQueue::continues(Held& held) {
     }
     if (code == Errc::overloaded && !asked.waiting && !was_optional && pauses(held)) return true;
   }
-  asked.has_client_left = held.connection->has_ended();
+  asked.has_client_left = held.connection && held.connection->has_ended();
   if (asked.prepare_next_attempt(reply) && !ends_abandoned(held)) {
     was_optional || asked.is_call_optional ? ask_cluster(held, slice_.now()) : ask_again(held);
     return true;

@@ -160,8 +160,10 @@ Wait Connection::serve(Responder& responder, bool timed_out, bool may_batch) {
     if (state_ == State::reply) return {Wait::For::reply, {}, false};
     if (needed_thread_) return {Wait::For::thread, {}, false};
     if (need_) return {Wait::For::room, {}, false};
-    if (state_ == State::stream) return {Wait::For::events, {}, false};
-    if (state_ >= State::closing) return drain();
+    if (state_ >= State::upgraded) {
+      if (state_ >= State::closing) return drain();
+      return {state_ == State::stream ? Wait::For::events : Wait::For::calls, {}, false};
+    }
     if (answered >= kRequestsPerTurn) return {Wait::For::turn, {}, false};
     if (!took_all) continue;
     const bool leaves_next = responder.may_wait() && state_ == State::head;
@@ -327,7 +329,7 @@ bool Connection::has_upload_room(Responder& responder, Upload& upload) {
     return false;
   }
   watch_ = std::move(outcome.watch);
-  watch_ ? begin_stream() : end_request();
+  watch_ ? begin_stream() : outcome.upgrades ? upgrade() : end_request();
   return true;
 }
 
@@ -407,6 +409,18 @@ void Connection::begin_stream() {
   reader_.discard();
   leave_loop();
   state_ = State::stream;
+}
+
+[[gnu::noinline]] void Connection::upgrade() {
+  reader_.next();
+  exchange_.asked_at = Clock::now();  // the stream's clock starts before the client has the 101
+  state_ = State::upgraded;
+}
+
+std::string Connection::take_input() {
+  std::string input(reader_.input());
+  reader_.discard();
+  return input;
 }
 
 void Connection::refuse(Responder& responder, const Refusal& refusal) {

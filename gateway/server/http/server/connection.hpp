@@ -35,6 +35,7 @@ struct Wait {
     room,    ///< see Connection::need()
     reply,   ///< the backend's, to the exchange
     events,  ///< it is a stream from now on: see streams.hpp
+    calls,   ///< it is a WebSocket from now on: see call_stream/call_streams.hpp
   };
   For what = For::nothing;
   Clock::time_point deadline;  // unless it is idle
@@ -51,7 +52,7 @@ class Connection {
   /// The event loop that serves it, and to which it returns.
   std::size_t loop() const { return loop_.value_or(0); }
   void assign(std::size_t loop);
-  /// For an event stream, which writes to the client itself.
+  /// For a stream of either kind, which writes to the client itself.
   Transport& transport() { return transport_; }
   /// The client's.
   const std::string& address() const { return peer_.address(); }
@@ -66,6 +67,9 @@ class Connection {
   Wait shake_hands();
   /// What it watches, once it is an event stream.
   const std::shared_ptr<const WatchAsked>& watch() const { return watch_; }
+  /// For a stream of calls: what has arrived behind the upgrade, and its caller as it is now.
+  std::string take_input();
+  Result<Caller> authenticate_again() { return peer_.authenticate_again(); }
   /// There may be something to read. `has_ended`: and the client sends nothing after it.
   void expect_input(bool has_ended) { reader_.expect_input(has_ended); }
   bool has_ended() const { return reader_.has_ended(); }
@@ -113,6 +117,7 @@ class Connection {
     head,       ///< between requests, or within a head
     body,       ///< the head is whole
     reply,      ///< the backend has the request
+    upgraded,   ///< the last answer is a 101
     stream,     ///< the last answer is an event stream
     closing,    ///< it closes after the last answer
     lingering,  ///< it drains after the last answer
@@ -150,6 +155,7 @@ class Connection {
   void release_reservations();
   void begin_closing();
   void begin_stream();
+  void upgrade();
   void refuse(Responder& responder, const Refusal& refusal);
   void refuse_at(Responder& responder, const Gate& gate);
   void end_without_body();

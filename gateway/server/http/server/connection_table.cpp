@@ -17,8 +17,10 @@ Held& ConnectionTable::add(ConnectionPtr connection) {
   const int fd = connection->fd();
   const auto index = static_cast<std::size_t>(fd);
   if (index >= by_descriptor_.size()) by_descriptor_.resize(index + 1);
-  by_descriptor_[index] = busy_.insert(busy_.end(), {std::move(connection), fd});
-  Held& held = busy_.back();
+  Exchange& exchange = connection->exchange();
+  Held& held = busy_.emplace_back(std::move(connection), fd, &exchange);
+  held.position = std::prev(busy_.end());
+  by_descriptor_[index] = &held;
   if (held.connection->is_stranger()) {
     const auto now = static_cast<std::uint64_t>(Clock::now().time_since_epoch().count());
     held.stranger = last_stranger_ = std::max(last_stranger_ + 1, now);
@@ -31,13 +33,37 @@ ConnectionPtr ConnectionTable::remove(Held& held) {
   ConnectionPtr connection = std::move(held.connection);
   strangers_.erase(held.stranger);
   List& list = held.is_idle ? idle_ : busy_;
-  list.erase(*std::exchange(by_descriptor_[static_cast<std::size_t>(held.fd)], std::nullopt));
+  by_descriptor_[static_cast<std::size_t>(held.fd)] = nullptr;
+  list.erase(held.position);
   return connection;
+}
+
+Held& ConnectionTable::add_call(StreamCall& call, Exchange& exchange) {
+  if (spare_calls_.empty()) {
+    spare_calls_.emplace_back().fd = static_cast<int>(kFirstCall + by_call_.size());
+    by_call_.push_back(nullptr);
+  }
+  const auto position = spare_calls_.begin();
+  busy_.splice(busy_.end(), spare_calls_, position);
+  *position = {.connection = nullptr,
+               .fd = position->fd,
+               .its_exchange = &exchange,
+               .awaits = Wait::For::reply,
+               .call = &call,
+               .position = position};
+  by_call_[static_cast<std::size_t>(position->fd) - kFirstCall] = &*position;
+  return *position;
+}
+
+void ConnectionTable::remove_call(Held& held) {
+  held.ticket.reset();
+  by_call_[static_cast<std::size_t>(held.fd) - kFirstCall] = nullptr;
+  spare_calls_.splice(spare_calls_.begin(), busy_, held.position);
 }
 
 void ConnectionTable::place(Held& held, Clock::time_point deadline, bool is_idle) {
   List& to = is_idle ? idle_ : busy_;
-  to.splice(to.end(), held.is_idle ? idle_ : busy_, *by_descriptor_[static_cast<std::size_t>(held.fd)]);
+  to.splice(to.end(), held.is_idle ? idle_ : busy_, held.position);
   held.is_idle = is_idle;
   if (stops_ && held.call_id == 0) deadline = std::min(deadline, Clock::now() + kStopSilence);
   held.deadline = deadline;

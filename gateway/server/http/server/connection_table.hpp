@@ -6,7 +6,6 @@
 #include <deque>
 #include <list>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include "actors/flow/fair_queue.hpp"
@@ -14,14 +13,22 @@
 
 namespace dkv::http {
 
-/// A connection while no worker has it.
-struct Held {
-  Exchange& exchange() const { return connection->exchange(); }
+class CallStream;
+class StreamCall;
 
-  ConnectionPtr connection;
-  int fd = -1;
+/// A connection while no worker has it, or a stream's call while it runs.
+struct Held {
+  Exchange& exchange() const { return *its_exchange; }
+
+  ConnectionPtr connection;  // null for a call
+  int fd = -1;               // for a call, a number that no descriptor has
+  Exchange* its_exchange = nullptr;
   Wait::For awaits = Wait::For::input;
+  // Of CallStreams:
+  CallStream* stream = nullptr;  // if the connection is one
+  StreamCall* call = nullptr;
   // Of ConnectionTable:
+  std::list<Held>::iterator position{};
   Clock::time_point deadline{};
   bool is_idle = false;
   bool is_due = false;
@@ -44,10 +51,14 @@ class ConnectionTable {
   /// The result is valid until remove(). Call await() or await_idle() next.
   Held& add(ConnectionPtr connection);
   ConnectionPtr remove(Held& held);
+  /// The same for a call. They reuse their memory.
+  Held& add_call(StreamCall& call, Exchange& exchange);
+  void remove_call(Held& held);
   /// Null if the connection is elsewhere or closed.
   Held* find(int fd) const {
     const auto index = static_cast<std::size_t>(fd);
-    return index < by_descriptor_.size() && by_descriptor_[index] ? &**by_descriptor_[index] : nullptr;
+    if (index < by_descriptor_.size()) return by_descriptor_[index];
+    return index - kFirstCall < by_call_.size() ? by_call_[index - kFirstCall] : nullptr;
   }
 
   void await(Held& held, Clock::time_point deadline) { place(held, deadline, false); }
@@ -81,14 +92,18 @@ class ConnectionTable {
 
  private:
   using List = std::list<Held>;
+  /// The numbers of calls start here. The id of a backend's call has 24 bits for them.
+  static constexpr std::size_t kFirstCall = std::size_t{1} << 23;
 
   void place(Held& held, Clock::time_point deadline, bool is_idle);
   void make_other_due(const Held& held);
   Held* pop_other_due();
 
-  std::vector<std::optional<List::iterator>> by_descriptor_;
+  std::vector<Held*> by_descriptor_;
+  std::vector<Held*> by_call_;
   List idle_;  // in the order of their deadlines
   List busy_;
+  List spare_calls_;
   Clock::time_point look_at_busy_ = Clock::time_point::max();
   // A FairQueue is too slow for every request, so one sender has a plain queue. The two alternate.
   std::deque<int> due_;

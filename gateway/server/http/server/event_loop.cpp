@@ -84,6 +84,7 @@ void EventLoop::end() {
   read_mail();
   while (mailbox_.has_replies()) on_reply(mailbox_.next_reply());
   for (auto busy = connections_.busy(); !busy.empty(); busy = connections_.busy()) {
+    std::ranges::stable_partition(busy, [](const Held* held) { return held->call != nullptr; });
     for (Held* held : busy) {
       if (held->call_id != 0) {
         give_up(*held);
@@ -92,6 +93,7 @@ void EventLoop::end() {
       }
     }
   }
+  streams_.end_turn();
   submit();
 }
 
@@ -110,7 +112,7 @@ void EventLoop::tell(const WatchNews& news) {
 /// Until the next deadline.
 std::chrono::nanoseconds EventLoop::patience() {
   const auto until = std::min({connections_.wake_at(), listener_.wake_at(), calls_.wake_at(),
-                               shared_.room.wake_at(), waits_.wake_at()});
+                               shared_.room.wake_at(), waits_.wake_at(), streams_.wake_at()});
   const auto now = Clock::now();
   if (connections_.due_count() != 0 || until <= now || mailbox_.has_replies()) return 0ns;
   if (busy_poll_.polls(now)) {
@@ -123,6 +125,7 @@ std::chrono::nanoseconds EventLoop::patience() {
 
 void EventLoop::before_turn(bool is_readable) {
   slice_.begin();
+  streams_.check_deadlines();
   read_mail();
   if (is_readable) read_events();
   serve_due();
@@ -133,11 +136,13 @@ void EventLoop::before_turn(bool is_readable) {
 
 void EventLoop::after_turn() {
   slice_.begin();
+  streams_.check_deadlines();
   read_mail();
   if (slice_.has_stalled()) read_events();  // a reply may lead to another call, whose client has left
   answer_replies();
   expire();
   send_batch();
+  streams_.end_turn();
   submit();
 }
 
@@ -190,7 +195,9 @@ void EventLoop::read_events() {
 [[gnu::noinline]] void EventLoop::catch_up(std::span<const epoll_event> events, bool has_more) {
   for (const epoll_event& event : events) {
     const Held* held = connections_.find(event.data.fd);
-    if (held != nullptr && (event.events & EPOLLIN) != 0) held->exchange().may_be_cancelled = true;
+    if (held == nullptr || (event.events & EPOLLIN) == 0) continue;
+    held->exchange().may_be_cancelled = true;
+    if (held->stream != nullptr) streams_.catch_up(*held->stream);
   }
   if (has_more && ++rounds_since_stall_ <= options_.max_connections / kAcceptsPerTurn) return;
   rounds_since_stall_ = 0;
@@ -275,6 +282,8 @@ void EventLoop::expire() {
   for (Held* held : connections_.find_late(slice_.now())) {
     if (held->call_id != 0) {
       give_up(*held);
+    } else if (held->stream != nullptr || held->call != nullptr) {
+      serve(*held, true);
     } else {
       held->is_idle || !is_listening() ? void(let_go(*held)) : serve(*held, true);
     }
@@ -294,6 +303,7 @@ void EventLoop::begin_stop() {
   listener_.close();
   connections_.begin_stop();
   waits_.begin_stop();
+  streams_.begin_stop();
   review_waits();
 }
 
@@ -378,6 +388,7 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
 /// Closes it, unless somebody takes it.
 [[gnu::noinline]] ConnectionPtr EventLoop::let_go(Held& held) {
   if (held.waiting != nullptr) waits_.abandon(held);
+  if (held.stream != nullptr) streams_.release(*held.stream);
   return connections_.remove(held);
 }
 
@@ -386,8 +397,10 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
   // wait for would spin.
   if (events == EPOLLOUT && held.awaits == Wait::For::input) return;
   const bool has_ended = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+  const bool has_input = (events & ~std::uint32_t{EPOLLOUT}) != 0;
+  if (held.stream != nullptr) return streams_.on_events(*held.stream, has_input, has_ended);
   if (has_ended) on_hang_up(held, events);
-  if ((events & ~std::uint32_t{EPOLLOUT}) != 0) held.connection->expect_input(has_ended);
+  if (has_input) held.connection->expect_input(has_ended);
   const bool is_only_input = (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
   if (is_only_input && held.awaits == Wait::For::output) return;
   connections_.make_due(held);
@@ -411,6 +424,8 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
 }
 
 void EventLoop::serve(Held& held, bool timed_out) {
+  if (held.call != nullptr) return streams_.finish(*held.call);
+  if (held.stream != nullptr) return streams_.serve(*held.stream, timed_out);
   Connection& connection = *held.connection;
   if (connection.has_slow_work() || connection.is_in_handshake()) return to_worker_(let_go(held), timed_out);
   const Wait wait = connection.serve(responder_, timed_out, batch_ && unsent_.size() < kAnswersPerBatch);
@@ -423,6 +438,8 @@ void EventLoop::serve(Held& held, bool timed_out) {
   switch (wait.what) {
     case Wait::For::reply:
       return ask(held);
+    case Wait::For::calls:
+      return streams_.open(held);
     case Wait::For::thread:
       return to_worker_(let_go(held), false);
     case Wait::For::turn:
@@ -462,6 +479,7 @@ void EventLoop::on_turn(RoomQueue::Turn& turn) {
   if (held == nullptr) return;
   if (!turn.share) return connections_.await(*held, slice_.now());
   held->ticket.reset();
+  if (held->call != nullptr) return streams_.take_turn(*held->call, std::move(turn.share));
   held->connection->take_turn(turn);
   held->call_id = 0;
   held->awaits = Wait::For::turn;
@@ -525,6 +543,7 @@ void EventLoop::answer(Held& held, CallPtr call) {
 /// The deadline of a connection with a call id has passed.
 void EventLoop::give_up(Held& held) {
   if (held.awaits == Wait::For::room) {
+    if (held.call != nullptr) return resume(held);
     held.ticket.reset();
     if (!std::exchange(held.is_paused, false) || !is_listening()) held.connection->give_up_need(responder_);
     return resume(held);

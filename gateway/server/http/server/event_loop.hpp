@@ -19,6 +19,7 @@
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
 #include "gateway/server/http/server/busy_poll.hpp"
+#include "gateway/server/http/server/call_stream/call_streams.hpp"
 #include "gateway/server/http/server/listener.hpp"
 #include "gateway/server/http/server/loop_group.hpp"
 #include "gateway/server/http/server/responder.hpp"
@@ -134,6 +135,13 @@ class EventLoop final : private HostedLoop {
       connections_,       calls_,   shared_,
       backend_,           mailbox_, {number_, loops_.size(), options_.call_timeout, options_.queue_timeout},
       options_.retry_time};
+  CallStreams streams_{connections_,
+                       calls_,
+                       shared_,
+                       backend_,
+                       shard_names_,
+                       slice_,
+                       {number_, loops_.size(), options_.queue_timeout}};
 };
 
 }  // namespace dkv::http

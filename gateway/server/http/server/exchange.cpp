@@ -2,6 +2,7 @@
 
 #include <typeinfo>
 
+#include "messages/codec/little_endian.hpp"
 #include "messages/value_buffers.hpp"
 
 namespace dkv::http {
@@ -11,6 +12,8 @@ CallPtr Exchange::next_call() {
   if (!call_) call_ = std::make_unique<Call>();
   key->fill(call_->request);
   sign(*call_);
+  if (order != 0) [[unlikely]]
+    append_little_endian(call_->origin.connection, order);
   return std::move(call_);
 }
 
@@ -81,7 +84,13 @@ std::size_t Exchange::missing_room(const Gate& answers) {
 
 void Exchange::lend_room() { batch ? batch->lend_room() : room.release(); }
 
-void Exchange::clear() {
+[[gnu::flatten]] void Exchange::clear() {
+  const bool is_for_key = !batch;
+  clear_except_key();
+  if (is_for_key) clear_key();
+}
+
+void Exchange::clear_except_key() {
   caller.reset();
   asked_at = {};
   is_forwarded = false;
@@ -92,8 +101,7 @@ void Exchange::clear() {
     has_reply_ = false;
     return;
   }
-  clear_call();
-  clear_key();
+  if (call_) clear_call();
 }
 
 /// Keeps small buffers, unless a call that was given up still uses them.

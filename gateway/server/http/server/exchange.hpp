@@ -55,6 +55,8 @@ class Exchange {
   void lend_room();
   /// After the answer. Keeps about 2 KiB, and at most 1 KiB of a value.
   void clear();
+  /// The same, but it leaves `key` as it is, and needs no reply.
+  void clear_except_key();
 
   std::unique_ptr<KeyRequest> key;  // a spare one while `batch` is set, and between requests
   std::unique_ptr<BatchRequest> batch;
@@ -63,6 +65,7 @@ class Exchange {
   Reservation room;          // that the request has waited for, or has taken for its answer
   Reservation running;       // of Shared::running
   std::uint64_t sender = 0;  // see Origin::sender
+  std::uint64_t order = 0;   // shards run the calls with the same number in order; 0: none
   std::optional<std::chrono::steady_clock::time_point> repeats_until;  // of a scan that has paused
   std::shared_ptr<DeleteProgress> delete_progress;                     // stale without `repeats_until`
   /// The connection was reset, or its input has waited through a stall of the loop. A close is then not taken

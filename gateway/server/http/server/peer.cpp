@@ -39,6 +39,13 @@ std::optional<Answer> Peer::admit(const Api& api, Request& request, bool awaits_
   return refusal;
 }
 
+Result<Caller> Peer::authenticate_again() {
+  if (caller_ == nullptr) return caller_;
+  auto caller = http::authenticate_again(*shared_.access, login_);
+  if (!caller) shared_.access->log_refusal("http", address_, caller.error().message);
+  return caller;
+}
+
 /// The slot was given before the user was known.
 std::optional<Answer> Peer::review_spare_slot() {
   if (shared_.open < shared_.allowed_connections()) slot_.release_spare();

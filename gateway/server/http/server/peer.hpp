@@ -35,6 +35,8 @@ class Peer {
   }
   /// See Api::admit().
   std::optional<Answer> admit(const Api& api, Request& request, bool awaits_body);
+  /// The caller of the last request that was admitted, as it is now. A refusal is logged.
+  Result<Caller> authenticate_again();
 
  private:
   std::optional<Answer> review_spare_slot();

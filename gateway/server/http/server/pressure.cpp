@@ -11,7 +11,7 @@ namespace {
 void release_unused(Held& held, Shared& shared) {
   held.exchange().running.release();
   if (shared.answers.is_contested()) held.exchange().lend_room();
-  BodySpace* space = held.connection->body_space();
+  BodySpace* space = held.connection ? held.connection->body_space() : nullptr;
   if (space != nullptr && space->gate().is_contested()) space->move_to(shared.waiting_bodies);
 }
 
@@ -34,7 +34,7 @@ struct Yielder {
   for (Held* held : connections.busy()) {
     if (held->awaits == Wait::For::reply && held->exchange().asked_at <= long_ago)
       release_unused(*held, shared);
-    const BodySpace* space = held->connection->body_space();
+    const BodySpace* space = held->connection ? held->connection->body_space() : nullptr;
     if (space == nullptr) continue;
     if (held->connection->should_spool() || space->is_revoked()) connections.make_due(*held);
     if (!space->gate().is_contested() || !pins_memory(*held, *space)) continue;

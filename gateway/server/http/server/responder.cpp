@@ -1,6 +1,7 @@
 #include "gateway/server/http/server/responder.hpp"
 
 #include "actors/flow/price.hpp"
+#include "gateway/server/http/protocol/websocket.hpp"
 #include "gateway/server/http/server/httplib_server.hpp"
 
 namespace dkv::http {
@@ -73,6 +74,7 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   request.sender = exchange.sender;
   request.delete_progress = &exchange.delete_progress;
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
+  if (route->kind == Route::Kind::upgrade) return upgrade(*route, request, connection, output);
   return run_httplib(request, exchange, connection, output);
 }
 
@@ -227,6 +229,17 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
     append_answer(answer, request.method == "HEAD", connection, date_.now(), output);
   }
   return outcome;
+}
+
+[[gnu::noinline]] Responder::Outcome Responder::upgrade(const Route& route, const Request& request,
+                                                        std::string_view connection, std::string& output) {
+  const Answer answer = run_handler(&route, request);
+  if (answer.status != kSwitchingProtocols) {
+    append_answer(answer, false, connection, date_.now(), output);
+    return {};
+  }
+  output.append("HTTP/1.1 101 Switching Protocols\r\n").append(answer.headers.text()).append("\r\n");
+  return {.upgrades = true};
 }
 
 Responder::Outcome Responder::run_httplib(const Request& request, Exchange& exchange,

@@ -20,6 +20,7 @@ class Responder {
     bool needs_reply = false;                   // the exchange holds a key or a batch; then comes finish()
     std::optional<ThreadKind> needed_thread{};  // nothing was done: repeat the request on such a thread
     Need need{};                                // likewise: repeat it with this share in the exchange
+    bool upgrades = false;                      // what was appended is a 101
   };
 
   Responder(Api& api, Shared& shared, ThreadKind thread = ThreadKind::event_loop)
@@ -58,6 +59,8 @@ class Responder {
   Answer answer_to_reply(Exchange& exchange);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);
+  Outcome upgrade(const Route& route, const Request& request, std::string_view connection,
+                  std::string& output);
   Outcome run_httplib(const Request& request, Exchange& exchange, std::string_view connection,
                       std::string& output);
   Answer run_handler(const Route* route, const Request& request);

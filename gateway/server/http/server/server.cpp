@@ -94,6 +94,7 @@ class HttpServer::Impl {
     DKV_ASSERT(options_.loops >= 1 && options_.loops <= kMaxRequestThreads);
     shared_.access = options_.access.get();
     shared_.slow_log = options_.slow_log.get();
+    shared_.forwarding_bytes = options_.budgets[MemoryUse::cluster_writes]->limit();
   }
 
   ~Impl() {
@@ -244,6 +245,7 @@ void HttpServer::tell(const WatchNews& news) {
 }
 
 void HttpServer::announce(const Topology& topology) {
+  impl_->api_.shard_names().saw_version(topology.version);
   if (impl_->streams_) impl_->streams_->announce(topology);
 }
 
@@ -262,7 +264,8 @@ std::vector<HttpServer::Count> HttpServer::counts() const {
 const jobs::QueueTotals& HttpServer::queue_totals() const { return impl_->shared_.queue_totals; }
 
 HttpServer::Open HttpServer::open() const {
-  return {impl_->shared_.open, impl_->shared_.wait_slots.watches(), impl_->shared_.wait_slots.waits()};
+  return {impl_->shared_.open, impl_->shared_.wait_slots.watches(), impl_->shared_.wait_slots.waits(),
+          impl_->shared_.call_streams};
 }
 
 }  // namespace dkv

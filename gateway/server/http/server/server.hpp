@@ -109,6 +109,7 @@ class HttpServer {
     std::size_t connections = 0;
     std::size_t streams = 0;  // of them
     std::size_t waits = 0;    // likewise: requests with `wait`
+    std::size_t call_streams = 0;  // likewise: GET /v1/stream
   };
   Open open() const;
   const jobs::QueueTotals& queue_totals() const;

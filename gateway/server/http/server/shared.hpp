@@ -57,10 +57,12 @@ struct Shared {
   alignas(kCacheLineBytes) std::atomic<bool> stopping{false};  // answer what is there, then close
   AccessControl* access = nullptr;                             // only on a secure node
   SlowLog* slow_log = nullptr;
+  std::uint64_t forwarding_bytes = 0;  // the limit of the coordinator's budget for writes, and for reads
 
   alignas(kCacheLineBytes) std::optional<TlsContext> tls{};  // only on a secure node
   std::atomic<std::size_t> open{0};                          // connections
   std::atomic<std::size_t> strangers{0};                     // of them: see Connection::is_stranger()
+  std::atomic<std::size_t> call_streams{0};                  // likewise
   std::array<std::atomic<std::size_t>, kMaxRequestThreads> open_by_loop{};  // without event streams
   WaitSlots wait_slots{limits.max_connections, limits.max_streams};
   ConnectionSlots connection_slots{limits.max_connections};

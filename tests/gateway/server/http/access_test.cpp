@@ -67,8 +67,8 @@ class HttpAccess : public SecureServerTest {
     if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow" ||
         path == "/v1/top" || path == "/metrics/queues")
       return {{path, "monitor", "owner"}};
-    for (const char* shared :
-         {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami", "/v1/quotas"}) {
+    for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami",
+                               "/v1/quotas", "/v1/stream"}) {
       if (path == shared) return {{path, "nobody"}};
     }
     for (const std::string target :

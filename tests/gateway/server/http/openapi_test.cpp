@@ -238,6 +238,7 @@ class OpenApi : public SecureServerTest {
       asked.target += separator(asked.target) + "forward=false";
     if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
+    if (path == "/v1/stream" && status != "426") asked.fields += kUpgradeHeaders;
     if (path == "/v1/files/{key}") adapt_to_files(asked, status);
     if (const auto error = kErrors.find(status); error != kErrors.end()) {
       backend.answers_all = OperationResult::failed(error->second, "for a test");

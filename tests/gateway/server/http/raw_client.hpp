@@ -62,6 +62,11 @@ class RawClient {
   std::string buffer_;
 };
 
+/// The headers that ask for a WebSocket.
+inline constexpr std::string_view kUpgradeHeaders =
+    "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+    "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
+
 /// A whole request with Host and, for a body, Content-Length. `headers`: lines with CRLF.
 std::string request(std::string_view method, std::string_view target, std::string_view body = "",
                     std::string_view headers = "");

@@ -1,0 +1,75 @@
+#include "gateway/server/http/server/call_stream/call_reader.hpp"
+
+namespace dkv::http {
+
+void CallReader::add(std::string_view bytes, std::string& pongs) {
+  if (partial_frame_.view().empty()) {
+    bytes.remove_prefix(read_frames(bytes, pongs));
+    if (!ending_ && !bytes.empty()) partial_frame_.append(bytes);
+  } else if (!ending_) {
+    partial_frame_.append(bytes);
+    partial_frame_.consume(read_frames(partial_frame_.view(), pongs));
+  }
+}
+
+std::size_t CallReader::read_frames(std::string_view input, std::string& pongs) {
+  using enum FrameRead::Kind;
+  std::size_t used = 0;
+  while (!ending_) {
+    const FrameRead frame = frames_.read(input.substr(used), payload_);
+    if (frame.kind == incomplete) break;
+    used += frame.bytes;
+    if (frame.kind == message) split_message();
+    if (frame.kind == close) end(frame.code);
+    if (frame.kind == pong) ++pongs_;
+    if (frame.kind != ping) continue;
+    append_frame_head(pongs, Opcode::pong, frames_.ping().size());
+    pongs += frames_.ping();
+  }
+  return used;
+}
+
+void CallReader::split_message() {
+  do {
+    const std::string_view rest = std::string_view(payload_).substr(message_start_);
+    const std::size_t bytes = stream::value_bytes(rest);
+    if (bytes == 0) return end(CloseCode::malformed_message);
+    if (const auto id = stream::decode_cancel(rest.substr(0, bytes))) {
+      cancels_[*id] = calls_.size();
+    } else {
+      calls_.push_back({message_start_, bytes});
+    }
+    message_start_ += bytes;
+  } while (message_start_ < payload_.size());
+}
+
+void CallReader::end(CloseCode code) {
+  if (!ending_) ending_ = code;
+  next_ = calls_.size();
+}
+
+std::string_view CallReader::next_call() {
+  const Span call = calls_[next_++];
+  return std::string_view(payload_).substr(call.start, call.bytes);
+}
+
+bool CallReader::is_cancelled(std::uint64_t request_id) const {
+  if (cancels_.empty()) return false;
+  const auto cancel = cancels_.find(request_id);
+  return cancel != cancels_.end() && cancel->second >= next_;
+}
+
+void CallReader::clear() {
+  payload_.erase(0, std::exchange(message_start_, 0));
+  calls_.clear();
+  next_ = 0;
+  if (!cancels_.empty()) decltype(cancels_)().swap(cancels_);
+}
+
+void CallReader::trim(std::size_t kept_bytes) {
+  if (partial_frame_.view().empty() && partial_frame_.room() > kept_bytes) partial_frame_.release();
+  if (payload_.empty() && payload_.capacity() > kept_bytes) payload_.shrink_to_fit();
+  if (calls_.empty() && calls_.capacity() * sizeof(Span) > kept_bytes) decltype(calls_)().swap(calls_);
+}
+
+}  // namespace dkv::http

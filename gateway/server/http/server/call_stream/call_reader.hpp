@@ -1,0 +1,67 @@
+// The input of one stream: finds the calls, cancels and pings in its bytes. It does no I/O.
+//
+// It looks at all input before it hands out a call. So a call never starts if its cancel, a close or a
+// malformed message has arrived with it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "gateway/server/http/protocol/websocket.hpp"
+#include "gateway/server/http/server/input_buffer.hpp"
+#include "messages/stream.hpp"
+
+namespace dkv::http {
+
+class CallReader {
+ public:
+  /// Takes the next bytes of the connection, and appends a pong to `pongs` for each ping.
+  void add(std::string_view bytes, std::string& pongs);
+  /// Drops the calls that were not handed out, and all later input. The first code stays.
+  void end(CloseCode code);
+  /// Set once the client has closed the stream or broken its protocol.
+  std::optional<CloseCode> ending() const { return ending_; }
+  /// How many the client has sent.
+  std::uint64_t pongs() const { return pongs_; }
+
+  bool has_calls() const { return next_ < calls_.size(); }
+  /// The bytes of the next call, which are valid until the next change. Requires has_calls().
+  std::string_view next_call();
+  /// Whether a cancel has followed the call that next_call() has returned last.
+  bool is_cancelled(std::uint64_t request_id) const;
+
+  /// These two concern the calls that were handed out before the last clear().
+  bool has_cancels() const { return !cancels_.empty(); }
+  bool cancels(std::uint64_t request_id) const { return cancels_.contains(request_id); }
+
+  /// Forgets the calls and cancels. Requires !has_calls().
+  void clear();
+  /// Frees empty buffers of more than `kept_bytes`.
+  void trim(std::size_t kept_bytes);
+
+ private:
+  struct Span {
+    std::size_t start = 0;
+    std::size_t bytes = 0;
+  };
+
+  /// Returns the bytes of the whole frames in `input`.
+  std::size_t read_frames(std::string_view input, std::string& pongs);
+  void split_message();
+
+  InputBuffer partial_frame_;
+  FrameReader frames_{stream::kMaxSentBytes};
+  std::string payload_;            // whole messages, and the start of one more
+  std::size_t message_start_ = 0;  // of that one
+  std::vector<Span> calls_;        // in payload_
+  std::size_t next_ = 0;
+  std::unordered_map<std::uint64_t, std::size_t> cancels_;  // with the number of calls before each
+  std::uint64_t pongs_ = 0;
+  std::optional<CloseCode> ending_;
+};
+
+}  // namespace dkv::http
