@@ -28,6 +28,7 @@ set(json ${PROJECT_SOURCE_DIR}/gateway/common/json)
 set(queue ${PROJECT_SOURCE_DIR}/gateway/common/queue)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
 decoders(head ${http}/protocol/head.cpp ${http}/protocol/target.cpp)
+decoders(stream ${http}/protocol/websocket.cpp ${http}/server/input_buffer.cpp ${http}/server/call_stream/call_reader.cpp)
 decoders(checksums ${http}/protocol/checksums.cpp)
 decoders(http ${http}/protocol/conditions.cpp ${http}/kv/scan.cpp
   ${queue}/job_names.cpp ${queue}/job_requests.cpp ${json}/batch_jobs.cpp

@@ -5,6 +5,7 @@
 #include "gateway/server/http/protocol/conditions.hpp"
 #include "gateway/server/http/protocol/head.hpp"
 #include "gateway/server/http/protocol/target.hpp"
+#include "gateway/server/http/server/call_stream/call_reader.hpp"
 #include "tests/fuzz/target.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"
@@ -126,6 +127,41 @@ void job_names(std::string_view bytes) {
   require(again && again->queue.base() == queue->base(), "a receipt names its queue");
 }
 
+void stream_call(std::string_view bytes) {
+  const std::size_t size = stream::value_bytes(bytes);
+  require(size <= bytes.size(), "a value ends where bytes are");
+  const bool is_cancel = stream::decode_cancel(bytes).has_value();
+  stream::Call call;
+  if (!stream::decode_call(bytes, call)) return;
+  require(size == bytes.size() && !is_cancel, "a call is one value, and no cancel");
+  const std::string encoded = rpc::encode(call.request);
+  std::uint64_t id = 0;
+  const auto again = rpc::decode_request(encoded, id);
+  require(again && id != 0 && rpc::encode(*again) == encoded, "a call's request is the same once more");
+}
+
+/// The pongs, the calls and the close code of a stream whose bytes arrive in pieces of this size.
+std::string read_stream(std::string_view bytes, std::size_t piece) {
+  CallReader reader;
+  std::string found;
+  for (std::size_t at = 0; at < bytes.size(); at += piece) {
+    if (!reader.has_calls()) reader.clear();
+    reader.add(Exact(bytes.substr(at, piece)), found);
+  }
+  while (reader.has_calls()) {
+    const std::string_view call = reader.next_call();
+    stream_call(Exact(call));
+    found += call;
+  }
+  return found + std::to_string(std::to_underlying(reader.ending().value_or(CloseCode{})));
+}
+
+void stream_frames(std::string_view bytes) {
+  const std::string at_once = read_stream(bytes, bytes.size());
+  for (const std::size_t piece : {1U, 7U})
+    require(read_stream(bytes, piece) == at_once, "a stream in pieces is read as one in one piece");
+}
+
 }  // namespace
 
 const std::vector<Target> kHttp = {{"toml", toml},
@@ -134,6 +170,8 @@ const std::vector<Target> kHttp = {{"toml", toml},
                                    {"http_target", http_target},
                                    {"http_conditions", http_conditions},
                                    {"http_batch", http_batch},
-                                   {"job_names", job_names}};
+                                   {"job_names", job_names},
+                                   {"stream_call", stream_call},
+                                   {"stream_frames", stream_frames}};
 
 }  // namespace dkv::fuzz
