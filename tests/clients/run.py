@@ -34,6 +34,7 @@ from dashboard_queues import DashboardQueues  # noqa: E402
 from manual_site import ManualSite  # noqa: E402
 from own_network import LAN, enter_own_network  # noqa: E402
 from proxy import Proxy  # noqa: E402
+from stream_client import GET, OK, PUT, Refused, Stream  # noqa: E402
 from typescript_page import TypeScriptPage  # noqa: E402
 
 NAMES = ("node-1", "node-2", "node-3")
@@ -362,6 +363,15 @@ class Forwarding(OnACluster):
         headers = {"Host": "kv.example", "User-Agent": "Mozilla/5.0"}
         addresses = HAPROXY, NGINX, f"{self.cluster.hosts[NAMES[0]]}:8080"
         self.assertEqual([nodes.request(address, "GET", "/v1/kv", headers=headers).status for address in addresses], [200, 200, 403])
+
+    def test_the_proxies_pass_the_stream_but_not_another_site(self) -> None:
+        for proxy in HAPROXY, NGINX:
+            host, port = proxy.split(":")
+            with Stream(host, int(port)) as stream:
+                self.assertEqual(stream.call([PUT, b"stream", proxy.encode()]).code, OK)
+                self.assertEqual(stream.call([GET, b"stream"]).value, proxy.encode())
+            with self.assertRaisesRegex(Refused, "403"):
+                Stream(host, int(port), headers={"Origin": "https://elsewhere.example"})
 
     def test_the_proxies_avoid_a_killed_node(self) -> None:
         self.addCleanup(self.cluster.wait_healthy)
