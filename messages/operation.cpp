@@ -48,7 +48,16 @@ OperationResult too_large_for_one_reply() {
                                  "the values are too large for one reply: ask for fewer keys");
 }
 
-[[gnu::flatten]] Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
+namespace {
+/// It has a valid key, and none of the options that check_all() looks at. Most operations are such.
+bool is_plain(const Operation& operation) {
+  return (operation.code == OpCode::get || operation.code == OpCode::put) && !operation.key.empty() &&
+         operation.key.size() <= kMaxKeyBytes && !is_reserved(operation.key) && !operation.is_prefix &&
+         operation.content_type.empty() && operation.ttl.kind == Ttl::Kind::forever &&
+         operation.condition.value.empty() && operation.bounds.min <= operation.bounds.max;
+}
+
+[[gnu::flatten, gnu::noinline]] Result<void> check_all(const Operation& operation, std::size_t max_value_bytes) {
   if (kind_of(operation.code).subject == OperationKind::Subject::lease && !operation.attaches())
     return lease_in(operation.key) ? Result<void>() : malformed_lease();
   if (operation.key.empty() && !operation.is_prefix)
@@ -90,6 +99,12 @@ OperationResult too_large_for_one_reply() {
   if (operation.code == OpCode::check && operation.condition.kind != Condition::Kind::version)
     return Error{Errc::bad_request, "the condition of a prefix must be if_match, with the ETag of a get"};
   return {};
+}
+}  // namespace
+
+[[gnu::flatten]] Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
+  if (is_plain(operation) && operation.value.size() <= max_value_bytes) return {};
+  return check_all(operation, max_value_bytes);
 }
 
 Result<void> check_not_timestamp(std::uint64_t ttl_ms) {

@@ -1,6 +1,8 @@
 #include "messages/stream.hpp"
 
 #include <algorithm>
+#include <array>
+#include <utility>
 
 #include "messages/codec/pack_request.hpp"
 #include "messages/no_reply.hpp"
@@ -16,22 +18,31 @@ constexpr std::size_t kTokensUpToId = 7;
 
 /// How a msgpack value goes on after its first byte.
 struct Layout {
-  std::size_t length_bytes = 0;     // of a big-endian length
-  std::size_t fixed_bytes = 0;      // after that length
-  std::size_t values_per_unit = 0;  // of the length; 0: it counts bytes
+  unsigned bytes = 0;            // without those that a length counts
+  unsigned values = 0;           // likewise
+  unsigned length_bytes = 0;     // of a big-endian length, which comes first
+  unsigned values_per_unit = 0;  // of that length; 0: it counts bytes
 };
 
-/// For the first bytes 0xc0 to 0xdf.
 constexpr Layout layout_of(unsigned first) {
-  const auto power = [](unsigned exponent) { return std::size_t{1} << exponent; };
-  if (first <= 0xc3) return {};                                 // nil and booleans
-  if (first <= 0xc6) return {power(first - 0xc4)};              // bin
-  if (first <= 0xc9) return {power(first - 0xc7), 1};           // ext
-  if (first <= 0xd3) return {0, power(first & 3)};              // floats and integers
-  if (first <= 0xd8) return {0, 1 + power(first - 0xd4)};       // fixext
-  if (first <= 0xdb) return {power(first - 0xd9)};              // str
-  return {power(1 + (first & 1)), 0, first <= 0xdd ? 1U : 2U};  // arrays and maps
+  if (first < 0x80 || first >= 0xe0) return {};                                  // small integers
+  if (first <= 0x8f) return {.values = 2 * (first - 0x80)};                      // small maps
+  if (first <= 0x9f) return {.values = first - 0x90};                            // small arrays
+  if (first <= 0xbf) return {.bytes = first - 0xa0};                             // short texts
+  if (first <= 0xc3) return {};                                                  // nil and booleans
+  if (first <= 0xc6) return {.length_bytes = 1U << (first - 0xc4)};              // bin
+  if (first <= 0xc9) return {.bytes = 1, .length_bytes = 1U << (first - 0xc7)};  // ext
+  if (first <= 0xd3) return {.bytes = 1U << (first & 3)};                        // floats and integers
+  if (first <= 0xd8) return {.bytes = 1 + (1U << (first - 0xd4))};               // fixext
+  if (first <= 0xdb) return {.length_bytes = 1U << (first - 0xd9)};              // str
+  return {.length_bytes = 2U << (first & 1), .values_per_unit = first <= 0xdd ? 1U : 2U};  // arrays and maps
 }
+
+constexpr auto kLayouts = [] {
+  std::array<Layout, 256> layouts;
+  for (unsigned first = 0; first < layouts.size(); ++first) layouts[first] = layout_of(first);
+  return layouts;
+}();
 
 /// Reads up to the request's id. Returns the number of the request's fields.
 std::size_t read_head(Unpacker& in, Call& call, bool& is_for_operations) {
@@ -71,21 +82,16 @@ std::size_t value_bytes(std::string_view bytes) {
   std::size_t at = 0;
   for (std::size_t values = 1; values > 0; --values) {
     if (at >= bytes.size()) return 0;
-    const unsigned first = static_cast<unsigned char>(bytes[at++]);
-    if (first < 0x80 || first >= 0xe0) continue;  // a small integer
-    if (first < 0xa0) {
-      values += std::size_t{first & 0x0f} * (first < 0x90 ? 2 : 1);  // a small map or array
-    } else if (first < 0xc0) {
-      at += first & 0x1f;  // a short str
-    } else {
-      const Layout layout = layout_of(first);
+    const Layout& layout = kLayouts[static_cast<unsigned char>(bytes[at++])];
+    if (layout.length_bytes != 0) {
       if (bytes.size() - at < layout.length_bytes) return 0;
       std::size_t length = 0;
-      for (const char byte : bytes.substr(at, layout.length_bytes))
-        length = length << 8 | static_cast<unsigned char>(byte);
-      at += layout.length_bytes + layout.fixed_bytes + (layout.values_per_unit == 0 ? length : 0);
-      values += length * layout.values_per_unit;
+      for (unsigned i = 0; i < layout.length_bytes; ++i)
+        length = length << 8 | static_cast<unsigned char>(bytes[at++]);
+      layout.values_per_unit == 0 ? at += length : values += length * layout.values_per_unit;
     }
+    at += layout.bytes;
+    values += layout.values;
   }
   return at <= bytes.size() ? at : 0;
 }
@@ -99,7 +105,7 @@ std::optional<std::uint64_t> decode_cancel(std::string_view value) {
   return in.done() ? std::optional(id) : std::nullopt;
 }
 
-Result<void> decode_call(std::string_view value, Call& call) {
+[[gnu::flatten]] Result<void> decode_call(std::string_view value, Call& call) {
   rpc::Request& request = call.request;
   request.operations.clear();
   request.client_id = request.number = 0;

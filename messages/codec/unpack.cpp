@@ -12,7 +12,9 @@ constexpr std::size_t kMaxDepth = 16;
 
 class Unpacker::Visitor : public msgpack::null_visitor {
  public:
-  Visitor(std::vector<Token>& tokens, std::size_t max_tokens) : tokens_(tokens), room_(max_tokens) {}
+  Visitor() = default;
+  Visitor(std::vector<Token>& tokens, std::size_t max_tokens) : tokens_(&tokens), room_(max_tokens) {}
+  void init() {}  // the parser's init() calls it
 
   /// Something was in it that is in no format of ours.
   bool has_refused() const { return has_refused_; }
@@ -48,24 +50,32 @@ class Unpacker::Visitor : public msgpack::null_visitor {
   bool add(Type type, const char* data, std::uint64_t number) {
     if (room_ == 0) return false;
     --room_;
-    tokens_.emplace_back() = {type, data, number};  // in place: a copy would wait for these stores
+    tokens_->emplace_back() = {type, data, number};  // in place: a copy would wait for these stores
     return true;
   }
 
-  std::vector<Token>& tokens_;
-  std::size_t room_;  // for further tokens
+  std::vector<Token>* tokens_ = nullptr;
+  std::size_t room_ = 0;  // for further tokens
   std::size_t depth_ = 0;
   bool has_refused_ = false;
 };
 
 // flatten: else the parser makes several calls for each token.
-[[gnu::flatten]] bool Unpacker::parse(std::string_view bytes, std::size_t max_tokens) {
+[[gnu::flatten, gnu::noinline]] bool Unpacker::parse(std::string_view bytes, std::size_t max_tokens) {
   tokens_.clear();
   next_ = 0;
-  Visitor visitor(tokens_, max_tokens);
+  // msgpack::parse() makes such a parser for each input, which allocates its stack.
+  struct Parser {
+    Visitor visitor;
+    msgpack::detail::parse_helper<Visitor> steps{visitor};
+  };
+  thread_local Parser kept;
+  Parser& parser = kept;
+  parser.visitor = Visitor(tokens_, max_tokens);
+  parser.steps.init();
   std::size_t offset = 0;
-  ok_ = !bytes.empty() && msgpack::parse(bytes.data(), bytes.size(), offset, visitor) &&
-        offset == bytes.size() && !visitor.has_refused();
+  ok_ = !bytes.empty() && parser.steps.execute(bytes.data(), bytes.size(), offset) == msgpack::PARSE_SUCCESS &&
+        offset == bytes.size() && !parser.visitor.has_refused();
   return ok_;
 }
 

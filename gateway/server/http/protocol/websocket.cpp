@@ -1,11 +1,11 @@
 #include "gateway/server/http/protocol/websocket.hpp"
 
 #include <array>
+#include <cstring>
 #include <openssl/sha.h>
 #include <utility>
 
 #include "messages/codec/base64.hpp"
-#include "messages/codec/little_endian.hpp"
 
 namespace dkv::http {
 
@@ -32,12 +32,17 @@ void append_big_endian(std::string& output, std::uint64_t number, std::size_t by
 /// `masked` is the mask and the payload.
 void append_unmasked(std::string& output, std::string_view masked) {
   const std::string_view payload = masked.substr(kMaskBytes);
-  const std::uint64_t mask = get_little_endian<std::uint32_t>(masked) * std::uint64_t{0x1'0000'0001};
+  std::uint32_t half = 0;
+  std::memcpy(&half, masked.data(), kMaskBytes);
+  const std::uint64_t mask = std::uint64_t{half} << 32 | half;
   const std::size_t start = output.size();
   char* const plain = output.append(payload).data() + start;
   std::size_t at = 0;
-  for (; at + sizeof mask <= payload.size(); at += sizeof mask)
-    put_little_endian(plain + at, get_little_endian<std::uint64_t>(payload, at) ^ mask);
+  for (std::uint64_t word = 0; at + sizeof word <= payload.size(); at += sizeof word) {
+    std::memcpy(&word, plain + at, sizeof word);
+    word ^= mask;
+    std::memcpy(plain + at, &word, sizeof word);
+  }
   for (; at < payload.size(); ++at) plain[at] = static_cast<char>(payload[at] ^ masked[at % kMaskBytes]);
 }
 
