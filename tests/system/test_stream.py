@@ -216,12 +216,17 @@ class Connections(StreamTest):
         slow, resumed, other = self.open(cluster), self.open(cluster), self.open(cluster)
         slow.start_all([[[GET, b"k"]]] * 2000)
         ids = resumed.start_all([[[GET, b"k"]]] * 500)
+        write = resumed.start([PUT, b"cancelled", b""])
         used = 'distrikv_budget_used{budget="http_answers"}'
         eventually(lambda: cluster.metric("a", used) > 0, "the unread replies are counted")
         self.assertEqual(len(other.call([GET, b"k"]).value), 60000)
         self.assertEqual(len(cluster.http("a", "GET", "/v1/kv/huge").body), 8 << 20)
         self.assertLess(cluster.metric("a", used), 14 << 20)  # of 150 MB
+        resumed.cancel(write)
+        time.sleep(STALL_S)
         self.assertLessEqual({resumed.reply(one).code for one in ids}, {OK, wire.OVERLOADED})
+        self.assertEqual(resumed.call([PUT, b"later", b""]).code, OK)
+        self.assertEqual(other.call([GET, b"cancelled"]).code, wire.NOT_FOUND)
         slow.close()
         eventually(lambda: cluster.metric("a", used) == 0, "the budget is free")
 

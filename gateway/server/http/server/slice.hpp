@@ -16,6 +16,7 @@ class Slice {
   static constexpr std::size_t kEffortPerTransfer = 256;
   /// A loop that slept for longer could not tell a stall from silence.
   static constexpr std::chrono::milliseconds kLongestSleep{100};
+  static constexpr std::chrono::milliseconds kShortestStall = 2 * kLongestSleep;
 
   void begin() {
     read_clock();
@@ -43,7 +44,6 @@ class Slice {
 
  private:
   static constexpr std::chrono::milliseconds kLength{1};
-  static constexpr std::chrono::milliseconds kShortestStall = 2 * kLongestSleep;
   static constexpr std::size_t kEffortPerStep = 512;
   /// About 50 small requests, or two batches of the largest size that the loop parses.
   static constexpr std::size_t kEffortPerReading = std::size_t{64} << 10;

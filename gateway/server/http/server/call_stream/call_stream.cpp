@@ -98,6 +98,7 @@ Wait CallStream::flush() {
   std::size_t effort = 0;
   if (state_ == State::gone || !writer_.flush(transport(), effort)) return {};
   slice_.spend(effort);
+  note_backpressure();
   if (!writer_.empty()) return {Wait::For::output, writer_.deadline(), false};
   if (state_ == State::closing) {
     state_ = State::lingering;
@@ -110,6 +111,15 @@ Wait CallStream::flush() {
   reader_.trim(kIdleStreamBufferBytes);
   writer_.trim(kIdleStreamBufferBytes);
   return {Wait::For::input, {}, true};
+}
+
+/// Input that has long waited behind unread replies is as old as after a stall.
+void CallStream::note_backpressure() {
+  if (writer_.is_full()) {
+    if (!full_since_) full_since_ = slice_.now();
+  } else if (const auto since = std::exchange(full_since_, {}); since && is_readable_) {
+    if (slice_.now() - *since > Slice::kShortestStall) held_->exchange().may_be_cancelled = true;
+  }
 }
 
 void CallStream::time_out() {

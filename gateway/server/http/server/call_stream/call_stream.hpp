@@ -66,6 +66,7 @@ class CallStream {
 
   Transport& transport() const { return held_->connection->transport(); }
   void ping();
+  void note_backpressure();
 
   Held* held_;
   const Shared& shared_;
@@ -77,7 +78,8 @@ class CallStream {
   State state_ = State::open;
   CloseCode close_code_ = CloseCode::normal;
   Clock::time_point lingers_until_;
-  std::uint64_t awaited_pong_ = 0;  // its number
+  std::optional<Clock::time_point> full_since_;  // the writer
+  std::uint64_t awaited_pong_ = 0;               // its number
   Clock::time_point pong_due_;
   bool is_readable_ = true;
 };

@@ -25,6 +25,12 @@ Clock::time_point deadline_of(const stream::Call& call, Clock::time_point opened
   return opened_at + std::chrono::milliseconds(call.deadline_ms);
 }
 
+/// A stream's lone writes of one key count as one connection, whose order a shard keeps.
+std::uint64_t order_of(const Exchange& exchange, const CallStream& stream) {
+  if (exchange.batch || !exchange.has_writes()) return 0;
+  return std::hash<std::string>()(exchange.key->owned->key) ^ std::hash<const CallStream*>()(&stream);
+}
+
 /// Whether its shards have answered.
 bool is_served(const rpc::Reply& reply) {
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
@@ -163,11 +169,7 @@ Result<void> CallStreams::start_call(CallStream& stream, const Caller& caller, s
   exchange.sender = stream.held()->exchange().sender;
   exchange.caller = caller;
   exchange.body_bytes = bytes;
-  // The stream's writes of one key count as one connection, whose order a shard keeps.
-  exchange.order =
-      exchange.batch || !exchange.has_writes()
-          ? 0
-          : std::hash<std::string>()(exchange.key->owned->key) ^ std::hash<CallStream*>()(&stream);
+  exchange.order = order_of(exchange, stream);
   call.deadline = deadline;
   next_deadline_ = std::min(next_deadline_, deadline);
   const Lanes::Entry entry = lanes_.enter(call, request, slice_.now());
