@@ -15,6 +15,7 @@ type callQueue struct {
 
 	mu             sync.Mutex // guards the rest
 	capacity, used int
+	waiting        int             // permits, in all lanes
 	shares         map[lane]*share // of the lanes that hold or await a permit
 }
 
@@ -47,11 +48,18 @@ func notSent() error {
 func (q *callQueue) enter(ctx context.Context, c *call, l lane, weight int, goesFirst bool) (permit, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.shares[l] == nil {
-		q.shares[l] = &share{}
+	s := q.shares[l]
+	if s == nil {
+		s = &share{}
+		q.shares[l] = s
 	}
-	s, p := q.shares[l], &permit{lane: l, weight: weight, since: time.Now(), admitted: make(chan struct{})}
+	if free := q.capacity - q.used - weight; q.waiting == 0 && free >= 0 && q.mayGrow(l, s.held, free) {
+		q.used, s.held = q.used+weight, s.held+weight
+		return permit{queue: q, lane: l, weight: weight}, nil
+	}
+	p := &permit{lane: l, weight: weight, since: time.Now(), admitted: make(chan struct{})}
 	element := s.waiting.PushBack(p)
+	q.waiting++
 	if goesFirst {
 		s.waiting.MoveToFront(element)
 	}
@@ -60,6 +68,7 @@ func (q *callQueue) enter(ctx context.Context, c *call, l lane, weight int, goes
 		hasOnlyFailures := s.failedAt.After(p.since) && s.failedAt.After(s.answeredAt) && time.Since(s.answeredAt) >= c.timeout
 		if hasOnlyFailures || reasonToStop(ctx, c.client.lifetime) != nil {
 			s.waiting.Remove(element)
+			q.waiting--
 			q.admitLocked()
 			return permit{}, notSent()
 		}
@@ -86,7 +95,11 @@ func (p *permit) release(outcome error) {
 	} else {
 		s.failedAt = time.Now()
 	}
-	q.admitLocked()
+	if q.waiting > 0 {
+		q.admitLocked()
+	} else if s.held == 0 {
+		delete(q.shares, p.lane)
+	}
 }
 
 func (q *callQueue) resize(capacity int) {
@@ -121,7 +134,7 @@ func (q *callQueue) admitLocked() {
 			return
 		}
 		p := next.waiting.Remove(next.waiting.Front()).(*permit)
-		p.queue, q.used, next.held = q, q.used+p.weight, next.held+p.weight
+		p.queue, q.used, q.waiting, next.held = q, q.used+p.weight, q.waiting-1, next.held+p.weight
 		close(p.admitted)
 	}
 }
