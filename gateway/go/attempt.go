@@ -37,6 +37,7 @@ type attempt struct {
 	connections   atomic.Int32
 
 	// Only on a stream.
+	buffer      []byte // for its reply
 	answers     chan<- *attempt
 	deadline    time.Time // after which the node does not start it
 	id          uint64

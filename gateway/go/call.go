@@ -50,6 +50,10 @@ type call struct {
 	failure   error    // the last one
 	inDoubt   bool     // an attempt has had an unknown outcome
 	unwind    func()   // of an attempt whose transport has panicked
+
+	timer      *time.Timer
+	first      attempt
+	isReusable bool // a stream has answered the first attempt before the timer fired, so nothing else refers to the call
 }
 
 // send runs a call. It passes each reply to read, and tries again if that returns a transient error.
@@ -60,27 +64,26 @@ func (c *Client) send(ctx context.Context, r request, read func(*reply) error) e
 
 // exchange is like send, but returns the error of the last attempt, and whether any had an unknown outcome.
 func (c *Client) exchange(ctx context.Context, r request, read func(*reply) error) (inDoubt bool, err error) {
-	if r.onStream.ops == nil {
-		r.makePlain()
-	}
-	if len(r.body) > maxRequestBytes {
-		return false, newError(ErrTooLarge, "the request has %d bytes; the limit is %d", len(r.body), maxRequestBytes)
-	}
 	if r.timeout == 0 {
 		r.timeout = c.config.Timeout
 	}
 	if r.preferred == nil && !r.lane.fromReplica {
 		r.preferred = c.primaryOf(r.lane.shards[0])
 	}
-	one, bytes := &call{request: r, client: c}, r.bytes()
-	err = one.runInTurn(ctx, read, bytes)
+	one := c.newCall(&r)
+	if len(one.body) > maxRequestBytes {
+		return false, newError(ErrTooLarge, "the request has %d bytes; the limit is %d", len(one.body), maxRequestBytes)
+	}
+	err = one.runInTurn(ctx, read, one.bytes())
 	// Too many large answers may have shared the link. Now that its size is known, this one can queue.
 	for i := 0; i < maxRestarts && isTransient(err) && ctx.Err() == nil && one.isWorthQueueing(); i++ {
-		bytes = one.cutBytes
-		one = &call{request: r, client: c}
+		bytes := one.cutBytes
+		one = c.newCall(&r)
 		err = one.runInTurn(ctx, read, bytes)
 	}
-	return one.inDoubt, err
+	inDoubt = one.inDoubt
+	one.recycle()
+	return inDoubt, err
 }
 
 func (c *call) isWorthQueueing() bool {
@@ -118,7 +121,6 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	if c.leavesSilent { // a short patience starts no second attempt, only the probes
 		c.patience = smaller(c.patience, c.wait+probeInterval)
 	}
-	c.answers = make(chan *attempt, 1)
 	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
 	if err = c.run(ctx, read); c.unwind != nil {
 		c.unwind()
@@ -159,7 +161,8 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 	defer c.abandonOpen()
 	defer c.withdrawRequest()
 	c.startAttempt(ctx)
-	timer := time.NewTimer(smaller(c.patience, larger(c.timeLeft(), c.minReplyTime())))
+	timer := c.timer
+	timer.Reset(smaller(c.patience, larger(c.timeLeft(), c.minReplyTime())))
 	defer timer.Stop()
 	var closed <-chan struct{} // Close lets a first attempt get its answer, unless that waits
 	if c.waits {
@@ -169,6 +172,7 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 		select {
 		case a := <-c.answers:
 			if isFinal, err := c.onAnswer(ctx, a, read); isFinal {
+				c.isReusable = closed == nil && a.stream != nil && a.err == nil && timer.Stop()
 				return err
 			}
 			if c.latest == nil {
@@ -321,7 +325,11 @@ func (c *call) startAttempt(ctx context.Context) {
 	n, token := c.client.nodes.next(now, c.lastNode, c.preferred)
 	c.lastNode = n
 	c.attempts++
-	a := &attempt{reply: reply{node: n, sentAt: now}, token: token, answersBefore: n.answers.Load(), permit: c.turn.request}
+	a := &c.first
+	if c.attempts > 1 {
+		a = &attempt{}
+	}
+	a.node, a.sentAt, a.token, a.answersBefore, a.permit = n, now, token, n.answers.Load(), c.turn.request
 	c.latest, c.turn.request = a, permit{}
 	c.launch(ctx, a, now)
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -67,6 +68,7 @@ type Client struct {
 	retries     *callQueue
 	transfers   *callQueue // weighs large bodies
 	transports  [poolCount]http.RoundTripper
+	spareCalls  sync.Pool
 	uploadBytes atomic.Int64 // of all running calls, which share the machine's link
 	openWaits   atomic.Int32
 	hasQueues   atomic.Bool // a node has served a request of a job queue

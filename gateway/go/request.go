@@ -82,7 +82,9 @@ func (r *request) markWrite(key string, automatic bool) error {
 		if _, err := rand.Read(id[:]); err != nil {
 			return wrapError(ErrUnavailable, "cannot create an idempotency key", err)
 		}
-		key = "fixed-order:" + hex.EncodeToString(id[:]) // this prefix saves a batch one commit
+		var text [len(id) + len(id)]byte
+		hex.Encode(text[:], id[:])
+		key = "fixed-order:" + string(text[:]) // this prefix saves a batch one commit
 	}
 	r.effect = unrepeatable
 	if key != "" {

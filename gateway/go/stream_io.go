@@ -154,7 +154,8 @@ func (s *stream) onMessage(u *unpacker) bool {
 	for ; len(u.rest) > 0; s.lastReplies++ {
 		id, content := u.nextReply()
 		if a := s.attempts[id]; a != nil && !u.failed {
-			a.content, s.confirmed = append([]byte(nil), content...), larger(s.confirmed, a.position)
+			a.buffer = append(a.buffer[:0], content...)
+			a.content, s.confirmed = a.buffer, larger(s.confirmed, a.position)
 			s.finishLocked(a, true, nil)
 		}
 	}

@@ -148,3 +148,9 @@ func TestARefusedUpgradeIsNotRepeatedSoon(t *testing.T) {
 		proxy.Close()
 	}
 }
+
+// It is not parallel, because it counts for the whole process.
+func TestAnOrdinaryCallAllocatesLittle(t *testing.T) {
+	limited := within(t, time.Hour)
+	eventually(t, "a get takes few allocations", func() bool { return testing.AllocsPerRun(100, func() { must(client.Get(limited, "ready")) }) <= 10 })
+}
