@@ -53,7 +53,7 @@ func (s *stream) open(ctx context.Context) (conn net.Conn, input *bufio.Reader, 
 	}
 	if !offersStream(topology.content) {
 		s.node.leaveSpare(conn)
-		return nil, nil, pauseAfter(topology.Response), nil
+		return nil, nil, avoidTime, nil // the node may be upgraded
 	}
 	var refusal *http.Response
 	source := &streamSource{s, io.LimitReader(conn, maxReplyBytes)}
