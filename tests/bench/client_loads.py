@@ -40,8 +40,9 @@ class Calls:
     def __str__(self) -> str:
         if self.work == WEB:
             return f"web service, {self.callers} connection{'s' * (self.callers > 1)}"
-        what = TITLES.get(self.work, self.work) + f" of {len(self.keys())}" * (self.work in MANY_KEYS) + f" ({SIZES['large'] >> 10} KiB)" * (self.size == "large")
-        return f"{what}, {self.callers} caller{'s' * (self.callers > 1)}"
+        what = TITLES.get(self.work, self.work) + f" of {len(self.keys())}" * (self.work in MANY_KEYS)
+        size = f" ({SIZES['large'] >> 10} KiB)" * (self.size == "large")
+        return f"{what}{size}, {self.callers} caller{'s' * (self.callers > 1)}"
 
     def is_meaningful(self) -> bool:
         """Counters and locks have no large values, and 200 large batches at once only measure the memory."""
