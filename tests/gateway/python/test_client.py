@@ -680,6 +680,14 @@ class ClientTest(FakeNodeTest):
             client.scan(5)
         self.assertEqual(len(node.scans), 2)
 
+    def test_a_scan_returns_what_has_arrived_while_another_thread_holds_the_mutex(self):
+        client = self.client(self.node(), timeout=ANSWER_TIMEOUT)
+        client.put_many({"a": "1", "b": "2"})
+        records = client.scan()
+        self.assertEqual(next(records).key, b"a")
+        with ThreadPoolExecutor(1) as other, client._network._mutex:
+            self.assertEqual(other.submit(next, records).result().key, b"b")
+
     def test_a_scan_goes_on_at_the_new_primary(self):
         owner = self.node()
         owner.serve([[protocol.PUT, b"k%d" % i, b"v"] for i in range(9)], 1)
