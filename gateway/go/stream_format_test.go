@@ -70,9 +70,11 @@ type vector struct {
 	}
 }
 
-func vectors(t *testing.T, section string) (list []vector) {
+func vectors(t *testing.T, section string) []vector { return vectorsIn(t, "vectors.json", section) }
+
+func vectorsIn(t *testing.T, name, section string) (list []vector) {
 	var file map[string]json.RawMessage
-	text, err := os.ReadFile("../../messages/vectors.json")
+	text, err := os.ReadFile("../../messages/" + name)
 	if err == nil && json.Unmarshal(text, &file) == nil {
 		err = json.Unmarshal(file[section], &list)
 	}
@@ -184,6 +186,27 @@ func TestRepliesMatchTheVectors(t *testing.T) {
 		if _, isValid := decodeReply([]byte(v.Bytes), v.askedOps(), nil); isValid {
 			t.Error("accepted", v.Name)
 		}
+	}
+}
+
+func TestEnvelopesMatchTheVectors(t *testing.T) {
+	const file = "stream_vectors.json"
+	put := &request{idempotencyKey: "order-17", onStream: streamCall{ops: []Op{OpPut("city", []byte("Delhi"))}}}
+	for want, got := range map[hexText]packer{
+		vectorsIn(t, file, "calls")[1].Bytes:   packer{}.call(&request{onStream: streamCall{ops: []Op{OpGet("city")}}}, 2, 5000),
+		vectorsIn(t, file, "calls")[2].Bytes:   packer{}.call(put, 300, 70000),
+		vectorsIn(t, file, "cancels")[1].Bytes: packer{}.cancel(1 << 40),
+	} {
+		if string(got) != string(want) {
+			t.Errorf("got %x, want %x", got, want)
+		}
+	}
+	u := &unpacker{rest: []byte(vectorsIn(t, file, "to_client")[1].Bytes)}
+	clock, version := u.messageHead()
+	first, _ := u.nextReply()
+	second, _ := u.nextReply()
+	if got := fmt.Sprint(clock, version, first, second, len(u.rest), u.failed); got != "1m10.001s 300 2 300 0 false" {
+		t.Error("got", got)
 	}
 }
 
