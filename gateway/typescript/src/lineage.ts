@@ -4,6 +4,8 @@
 export interface Lineage {
   id: string;
   version: number;
+  /** Tells a copy of the cluster from its original. Missing until the nodes start with --new-hosts. */
+  site?: string;
   /** `since` is the version that made it a keeper's. Missing if the node's release reports none. */
   keeper_folders?: { id: string; since: number }[];
 }
@@ -22,6 +24,7 @@ function mayBeRestart(olderVersion: number, gap: number): boolean {
 function whyNotMember(other: Lineage, known: Lineage): string | undefined {
   const [foreign, notJoined] = ["belongs to another cluster", "has not joined this client's cluster"];
   if (other.id !== known.id) return foreign;
+  if (other.site !== known.site) return `${foreign}, or to this one after a start with --new-hosts`;
   const [theirs, ours] = [other.keeper_folders, known.keeper_folders];
   if (!theirs || !ours?.length || theirs.some((their) => ours.some(({ id }) => id === their.id))) return undefined;
   if (theirs.length === 0) return notJoined;
