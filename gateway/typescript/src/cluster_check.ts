@@ -3,12 +3,15 @@
 import { jsonIn } from "./bytes.js";
 import { type ErrorJson, errorOf, isTransient, Unavailable } from "./errors.js";
 import { KnownCluster, type Lineage } from "./lineage.js";
+import type { Layout } from "./primaries.js";
 import { readBody } from "./silence.js";
 import { Stopwatch, unlessAborted } from "./time.js";
 import type { Incoming, Outgoing, Transfer, Transport } from "./transport.js";
 
 /** An address rarely changes hands faster, and a busy client asks each node only this often. */
 const VALID_MS = 2000;
+/** Behind a load balancer, a connection that is silent for this long may lead to a frozen node. So new calls no longer wait for it. */
+export const LATE_CONNECTION_MS = 250;
 
 /** The request has not left the client. */
 export class NotSent extends Error {
@@ -28,28 +31,21 @@ interface Check {
   waiters: number;
 }
 
-export interface Layout {
-  nodes?: { name: string; http?: string }[];
-  shards?: { primary?: string; slots?: [number, number][] }[];
-}
-
-export interface RecentLayout {
-  readonly layout: Layout;
-  readonly since: Stopwatch;
-}
-
 type Answer = Partial<Lineage> & Layout & { error?: Partial<ErrorJson> };
+
+export function topologyRequest({ node, headers: { Authorization } }: Outgoing): Outgoing {
+  return { method: "GET", node, target: "/v1/topology", headers: Authorization ? { Authorization } : {} };
+}
 
 export class ClusterCheck {
   /** Whether a node has answered a check. */
   hasAnswer = false;
-  /** Of the latest check that has passed. */
-  latest: RecentLayout | undefined;
   readonly #cluster = new KnownCluster();
   /** The last one for each node and token, unless it has failed. A refusal of one caller's token says nothing to the others. */
   readonly #checks = new Map<string, Check>();
 
-  constructor(private readonly transport: Transport) {}
+  /** `onMember` gets the answer to each check that has passed. */
+  constructor(private readonly transport: Transport, private readonly onMember: (layout: Layout) => void) {}
 
   /** Like the transport, but the request waits until its node has passed a check. `response` may reject with NotSent. */
   send(request: Outgoing): Transfer {
@@ -71,6 +67,7 @@ export class ClusterCheck {
     return {
       response: sendLater(),
       get isUnsent() { return !transfer; },
+      noteSilence() { (transfer ?? check.transfer).noteSilence?.(); },
       abort(reason) {
         ended.abort(reason);
         transfer?.abort(reason);
@@ -78,24 +75,17 @@ export class ClusterCheck {
     };
   }
 
-  /** The URL of the primary that has the slot. It may be stale. */
-  primaryOf(slot: number): string | undefined {
-    const { nodes, shards } = this.latest?.layout ?? {};
-    const primary = shards?.find(({ slots }) => slots?.some(([first, last]) => first <= slot && slot <= last))?.primary;
-    const address = nodes?.find(({ name }) => name === primary)?.http;
-    return address && `http://${address}`;
-  }
-
   /** Call it when a node has failed, because its address may now be free. */
   forget(node: string): void {
     for (const [name, check] of this.#checks) if (check.node === node) this.#checks.delete(name);
   }
 
-  #checkOf(name: string, { node, headers: { Authorization } }: Outgoing): Check {
+  #checkOf(name: string, request: Outgoing): Check {
+    const { node } = request;
     const last = this.#checks.get(name);
-    if (last && last.started.elapsedMs < VALID_MS) return last;
+    if (last && last.started.elapsedMs < (last.hasPassed ? VALID_MS : LATE_CONNECTION_MS)) return last;
     for (const [other, { started }] of this.#checks) if (started.elapsedMs >= VALID_MS) this.#checks.delete(other);
-    const transfer = this.transport({ method: "GET", node, target: "/v1/topology", headers: Authorization ? { Authorization } : {} });
+    const transfer = this.transport(topologyRequest(request));
     const check = { node, started: new Stopwatch(), transfer, verdict: this.#judge(node, transfer), hasPassed: false, waiters: 0 };
     this.#checks.set(name, check);
     return check;
@@ -107,6 +97,7 @@ export class ClusterCheck {
     try {
       await unlessAborted(check.verdict, signal);
       check.hasPassed = true;
+      if (this.#checks.get(name)?.hasPassed === false) this.#checks.set(name, check); // on a slow link, each check is late
     } finally {
       if (--check.waiters === 0 && !check.hasPassed) {
         check.transfer.abort();
@@ -124,7 +115,7 @@ export class ClusterCheck {
       this.hasAnswer ||= isLineage || code !== undefined;
       const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;
       if (refusal !== undefined) throw new Unavailable(`${node} ${refusal}`);
-      if (isLineage) this.latest = { layout: reported, since: new Stopwatch() };
+      if (isLineage) this.onMember(reported);
       if (code !== undefined && isTransient(errorOf(response.status, { code, message }))) {
         throw new Unavailable(`cannot identify the cluster of ${node}: ${message}`);
       }

@@ -5,8 +5,25 @@ declare module "node:crypto" {
   export function createHash(algorithm: "sha256"): { update(data: Uint8Array): unknown; digest(encoding: "hex"): string };
 }
 
+declare module "node:process" {
+  export function getBuiltinModule(name: "node:dns"): { lookup: import("node:http").LookupFunction };
+}
+
 declare module "node:http" {
+  // These two are of node:net.
+  export type LookupFunction = (hostname: string, options: object,
+    callback: (error: Error | null, found?: string | { address: string; family: number }[], family?: number) => void) => void;
+
+  export interface Socket {
+    readonly readyState: string;
+    readonly remoteAddress: string | undefined;
+    readonly remotePort: number | undefined;
+    destroy(): void;
+    resetAndDestroy(): void;
+  }
+
   export interface Agent {
+    readonly freeSockets?: Record<string, Socket[]>;
     destroy(): void;
   }
   export const Agent: new (options: { keepAlive: boolean; timeout: number }) => Agent;
@@ -22,7 +39,8 @@ declare module "node:http" {
   }
 
   export interface ClientRequest {
-    readonly socket: { readonly readyState: string; resetAndDestroy(): void } | null;
+    readonly host: string;
+    readonly socket: Socket | null;
     on(event: "response", listener: (message: IncomingMessage) => void): this;
     on(event: "error", listener: (error: Error) => void): this;
     setHeader(name: string, value: string): this;
@@ -31,7 +49,7 @@ declare module "node:http" {
   }
 
   export function request(options: {
-    method: string; hostname: string; port: string; path: string; headers: Record<string, string>; agent: Agent;
+    method: string; hostname: string; port: string; path: string; headers: Record<string, string>; agent: Agent; lookup: LookupFunction;
   }): ClientRequest;
 }
 

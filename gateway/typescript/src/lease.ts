@@ -5,6 +5,7 @@ import { type DistriKVError, LeaseEnded } from "./errors.js";
 import type { Nodes } from "./nodes.js";
 import { checkedOptions } from "./options.js";
 import { Refusals } from "./refusals.js";
+import { slotOf } from "./slots.js";
 import { checkedMs, durationText, onAbort, sleep, type Stopwatch } from "./time.js";
 
 /** Shares of the TTL. The margin of the second covers clocks that differ in speed (rule L3). */
@@ -33,7 +34,8 @@ export class Lease {
   /** @internal The lease lives in the slot of `key`, if there is one. */
   static async grant(nodes: Nodes, ttlMs: number, key: Bytes | undefined, options: CallOptions): Promise<Lease> {
     const query = { ttl: durationText(checkedMs("ttlMs", ttlMs, 1)), key };
-    const reply = await new Call(nodes, "harmless", options).run({ method: "POST", path: "/v1/leases", query }, (one) => one.expect(201));
+    const request = { method: "POST", path: "/v1/leases", query, homeSlot: key?.length ? slotOf(key) : undefined } as const;
+    const reply = await new Call(nodes, "harmless", options).run(request, (one) => one.expect(201));
     return new Lease(nodes, reply.text, ttlMs, reply.attempt.sent);
   }
 
@@ -68,7 +70,7 @@ export class Lease {
     checkedOptions("call", options);
     this.stop();
     const call = new Call(this.#nodes, "harmless", { ...options, isUrgent: true });
-    await call.run({ method: "DELETE", path: this.#path }, (reply) => reply.expect(204, 410));
+    await call.run({ method: "DELETE", path: this.#path, homeSlot: parseInt(this.id) }, (reply) => reply.expect(204, 410));
   }
 
   /** @internal Stops the renewals. */

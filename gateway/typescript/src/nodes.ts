@@ -2,9 +2,11 @@
 import type { Attempt, Attempts } from "./attempts.js";
 import { Background } from "./background.js";
 import { type Bytes, joined, jsonIn, type Query, queryString } from "./bytes.js";
-import { ClusterCheck, NotSent, type RecentLayout } from "./cluster_check.js";
+import { NotSent } from "./cluster_check.js";
+import { Dispatch } from "./dispatch.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import type { Needs } from "./lanes.js";
+import type { Layout } from "./primaries.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { type Sha256, sha256 } from "./sha256.js";
@@ -57,6 +59,8 @@ export interface HttpRequest {
   isTake?: boolean;
   /** Requests with the same slot go to the same node while that serves them: to the primary of its shard, if the client knows it. */
   slot?: number;
+  /** Of a request without operations that the primary of this slot serves. */
+  homeSlot?: number | undefined;
   /** Called before the first attempt, with the start of the timeout. */
   onTurn?: ((started: Stopwatch) => void) | undefined;
   /** Called when the response begins to arrive. */
@@ -173,7 +177,7 @@ export class Nodes {
   readonly #options: ClientOptions;
   readonly #transport: Transport;
   readonly #usesGlobalFetch: boolean;
-  readonly #clusterCheck: ClusterCheck;
+  readonly #dispatch: Dispatch;
   readonly #rotation = new Rotation(this.background, (node, signal) => this.#answersProbe(node, signal), (node) => this.#silences.get(node)?.abort());
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
@@ -188,7 +192,9 @@ export class Nodes {
     this.#options = { ...options };
     this.#transport = transport ?? fetchTransport(options.fetch);
     this.#usesGlobalFetch = !transport && !options.fetch;
-    this.#clusterCheck = new ClusterCheck(this.#transport);
+    // A page may be unable to read the topology, and a given fetch may be a mock.
+    const mayReadTopology = options.checkCluster !== false && !options.fetch && !pageUrl();
+    this.#dispatch = new Dispatch(this.#transport, this.background, !mayReadTopology ? "none" : transport ? "all" : "without TLS");
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
@@ -202,11 +208,11 @@ export class Nodes {
 
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
   get hasAnswer(): boolean {
-    return this.#hasAnswer || this.#clusterCheck.hasAnswer;
+    return this.#hasAnswer || this.#dispatch.check.hasAnswer;
   }
 
-  get checkedLayout(): RecentLayout | undefined {
-    return this.#clusterCheck.latest;
+  get layout(): Layout {
+    return this.#dispatch.primaries.layout;
   }
 
   /**
@@ -234,7 +240,7 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
-    const node = this.#rotation.choose(urls, attempts, request.slot === undefined ? undefined : this.#byPreference(urls, request.slot));
+    const node = this.#rotation.choose(urls, attempts, this.#preferred(urls, request));
     if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
     attempts.node = undefined;
     this.#rotation.admit(node, request.isUrgent ?? false);
@@ -242,38 +248,33 @@ export class Nodes {
     const outgoing = { method, node, target, headers: headersOf(request, node, token), body };
     signal?.throwIfAborted();
     const sent = new Stopwatch();
-    // With TLS, the certificate identifies the cluster.
-    const transfer = node.startsWith("http:") && this.#mayReadTopology ? this.#clusterCheck.send(outgoing) : this.#transport(outgoing);
+    const transfer = this.#dispatch.send(outgoing, this.#hasAnswer);
     return this.#receive(request, { node, url: node + target, sent, transfer }, attempts, patienceMs, waitMs, signal);
   }
 
   /** Asks the node last, until it answers a probe. */
   avoid(node: string): void {
     this.#rotation.demote(node);
-    this.#clusterCheck.forget(node);
+    this.#dispatch.check.forget(node);
   }
 
   isDown(node: string): boolean {
     return this.#rotation.isDown(node);
   }
 
-  /** The order is the same in all processes that have these nodes. */
-  #byPreference(urls: readonly string[], slot: number): readonly string[] {
-    if (urls.length === 1) return urls;
+  /** The nodes to ask first. For a `slot`, their order is the same in all processes that have these nodes. */
+  #preferred(urls: readonly string[], { slot, homeSlot = slot, needs }: HttpRequest): readonly string[] | undefined {
+    const { primaries } = this.#dispatch;
+    const primary = homeSlot === undefined ? needs && primaries.ofOperations(needs, urls) : primaries.ofSlot(homeSlot, urls);
+    if (slot === undefined) return primary === undefined ? undefined : [primary];
     const sorted = [...urls].sort();
-    const primary = sorted.indexOf(this.#clusterCheck.primaryOf(slot) ?? "");
-    return [...sorted.splice(primary >= 0 ? primary : slot % sorted.length), ...sorted];
-  }
-
-  /** A page may be unable to, and a given fetch may be a mock. */
-  get #mayReadTopology(): boolean {
-    return this.#options.checkCluster !== false && !this.#options.fetch && !pageUrl();
+    return [...sorted.splice(primary === undefined ? slot % sorted.length : sorted.indexOf(primary)), ...sorted];
   }
 
   /** Asks several nodes at once, because one of them may be the cause of the trouble. */
   async topology({ urls, token }: Route): Promise<unknown> {
     const end = new AbortController();
-    const nodes = urls.filter((node) => this.#mayReadTopology && !this.isDown(node)).slice(0, TOPOLOGY_SOURCES);
+    const nodes = urls.filter((node) => this.#dispatch.sources !== "none" && !this.isDown(node)).slice(0, TOPOLOGY_SOURCES);
     const first = Promise.any(nodes.map(async (node) => jsonIn((await this.#get(node, "/v1/topology", end.signal, token)).body)));
     return this.background.run(end, Promise.race([first, sleep(LEAST_LATE_MS, end.signal)])).finally(() => { end.abort(); });
   }
@@ -287,6 +288,7 @@ export class Nodes {
     attempts.usesLink = !isSmall;
     let timeout: Error | undefined;
     const giveUp = (): void => {
+      attempt.transfer.noteSilence?.();
       timeout = new Error(attempt.transfer.isUnsent ? `timed out${CHECK_ADVICE}` : "timed out");
       attempts.interrupt(timeout, waitMs === 0 && bytes <= LARGE_UPLOAD_BYTES && !request.isTake);
     };
@@ -311,7 +313,7 @@ export class Nodes {
     } catch (error) {
       if (timeout || (signal?.aborted && (waitMs === 0 || attempt.sent.elapsedMs > BRIEF_WAIT_MS))) this.#rotation.suspect(node);
       signal?.throwIfAborted();
-      this.#clusterCheck.forget(node);
+      this.#dispatch.check.forget(node);
       const failure = failureAt(node, error);
       if (timeout) attempts.silent.push(node);
       else if (failure instanceof DistriKVError) this.#rotation.fail(node, failure);

@@ -207,7 +207,7 @@ export const op = {
   },
 };
 
-export function isWrite({ fields }: Operation): boolean {
+export function isWrite({ fields }: Pick<Operation, "fields">): boolean {
   return fields.op !== "get" && fields.op !== "check";
 }
 

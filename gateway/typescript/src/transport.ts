@@ -35,6 +35,8 @@ export interface Transfer {
   readonly response: Promise<Incoming>;
   /** True while the request waits inside the client. */
   readonly isUnsent?: boolean;
+  /** The caller has run out of patience, and its retry should take another way to the same URL. */
+  noteSilence?(): void;
   /** Frees the connection, and makes a pending `response` or read() reject. */
   abort(reason?: unknown): void;
 }
@@ -95,9 +97,12 @@ interface NodeProcess {
 
 /**
  * Node's fetch cannot cancel a connection attempt, so a request to an unreachable machine keeps the process alive for ten seconds.
- * This makes an attempt that the signal can end, and resolves once that has succeeded or failed. Without node:net it does nothing.
+ * This makes an attempt that the signal can end, and resolves once that has succeeded or failed.
+ * It does nothing in other runtimes, or with another dispatcher: that may use a proxy, and a firewall may drop direct connections.
  */
 export async function untilConnectEnds(node: string, signal: AbortSignal): Promise<void> {
+  const dispatcher = (globalThis as Record<symbol, object | undefined>)[Symbol.for("undici.globalDispatcher.2")];
+  if (dispatcher?.constructor.name !== "Agent") return;
   const { protocol, hostname, port } = new URL(node);
   const net = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:net");
   const socket = net?.connect(Number(port || (protocol === "https:" ? 443 : 80)), hostname.replace(/^\[|\]$/g, ""));

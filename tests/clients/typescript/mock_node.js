@@ -14,7 +14,7 @@ export const twoShards = (response) => response.end(JSON.stringify({ shards: [{ 
  * Ends with the test. A test may replace `handle`, and `describe`, which answers requests for the topology. `checks` counts those,
  * `probes` has the health checks, and `calls` all other requests.
  */
-export async function mockNode(t, handle = echo) {
+export async function mockNode(t, handle = echo, host = "127.0.0.1", port = 0) {
   const node = { handle, describe: (response) => response.writeHead(404).end(), checks: 0, calls: [], probes: [] };
   const server = createServer(async (request, response) => {
     if (request.url.endsWith("/v1/topology")) return node.checks++, node.describe(response);
@@ -23,7 +23,7 @@ export async function mockNode(t, handle = echo) {
     (request.url === "/healthz" ? node.probes : node.calls).push(call);
     node.handle(call);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  await once(server.listen(port, host), "listening");
   t.after(() => server.close().closeAllConnections());
-  return Object.assign(node, { url: `http://127.0.0.1:${server.address().port}` });
+  return Object.assign(node, { url: `http://${host}:${server.address().port}` });
 }

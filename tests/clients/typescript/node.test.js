@@ -1,5 +1,6 @@
 // What only the client for Node does.
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import http from "node:http";
 import { createRequire } from "node:module";
 import { test } from "node:test";
@@ -36,6 +37,18 @@ test("clients share their connections, and use neither fetch nor the global agen
   await connect({ nodes: node.url, agent }).get("k");
   assert.equal(mock.callCount(), 1);
   assert.throws(() => connect({ agent, fetch }), /either agent or fetch/);
+});
+
+test("a retry after silence uses another address of the host name, although connections to the first are idle", async (t) => {
+  const first = await mockNode(t);
+  const { port } = new URL(first.url);
+  const second = await mockNode(t, echo, "127.0.0.254", port);
+  t.mock.method(dns, "lookup", (_, __, callback) => callback(null, [first, second].map(({ url }) => ({ address: new URL(url).hostname, family: 4 }))));
+  const client = connect({ nodes: `http://nodes.test:${port}`, timeoutMs: 4000, checkCluster: false });
+  await Promise.all(Array.from({ length: 8 }, () => client.getMany(["k"])));
+  const [silent, sound] = first.calls.length > 0 ? [first, second] : [second, first];
+  silent.handle = ignore;
+  assert.deepEqual([await client.get("k"), sound.calls.length], ["k", 1]);
 });
 
 test("a lock takes five requests, and its release leaves the wait for its key open until the lease is revoked", async (t) => {

@@ -123,6 +123,22 @@ test("a probe of an unreachable machine leaves no connection attempt behind", { 
     console.log(await client.get("done"));`), "done\n");
 });
 
+test("a probe uses the proxy of fetch, where direct connections get no answer", { skip: entryPoint !== "distrikv/fetch" }, async (t) => {
+  const [behindFirewall, other] = [await unreachableUrl(t), await mockNode(t)];
+  let requests = 0;
+  const proxy = await mockNode(t, (call) => {
+    if (!call.request.url.startsWith(behindFirewall)) echo(call);
+    else if (requests++ === 0) call.response.destroy();
+    else echo({ ...call, keys: ["back"] });
+  });
+  assert.equal(await outputOf(`
+    (await import("node:http")).setGlobalProxyFromEnv({ http_proxy: "${proxy.url}" });
+    const client = new Client({ nodes: ["${behindFirewall}", "${other.url}"], timeoutMs: 60_000 });
+    const { now } = Date;
+    for (let skipped = 0; await client.get("k") !== "back"; skipped += 500) Date.now = () => now() + skipped;
+    console.log("done");`), "done\n");
+});
+
 /** A proxy that offers HTTP/2, and answers each get with "k". After forget(), its open connections carry nothing, as if a NAT had dropped them. */
 async function secureProxy(t) {
   const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout - -subj /CN=proxy -addext subjectAltName=IP:127.0.0.1";
@@ -185,6 +201,7 @@ test("a client writes only to members of its cluster", { concurrency: true }, as
   const cases = [
     ["another id", [old], reports({ id: "2", version: 9 }), foreign],
     ["the same file", [starting, ours, keptBy(2, "a", 1)], keptBy(9, "b", 1), foreign],
+    ["a copy", [ours], reports({ id: "1", version: 5, site: "7", keeper_folders: [{ id: "a", since: 1 }] }), foreign],
     ["old releases", [old, ours, old], twin, foreign],
     ["replaced keepers", [ours, keptBy(9, "b", 7)], ours, /has not joined/],
     ["raised", [ours, keptBy(1_000_006, "b", 1)], keptBy(raised, "c", 1), foreign],
@@ -241,6 +258,37 @@ test("concurrent calls share a check, which ends after a while or with a failure
   known = [other.url];
   await retried;
   assert.deepEqual([node.calls.length, other.calls.length], [61, 1]);
+});
+
+test("a call does not wait for an earlier call's check that is late", async (t) => {
+  const [node, controller] = [await mockNode(t), new AbortController()];
+  node.describe = (response) => node.checks > 1 && keptBy(5, "a", 1)(response);
+  const client = connect({ nodes: node.url, timeoutMs: 300_000 });
+  client.get("first", { signal: controller.signal }).catch(ignore);
+  t.after(() => controller.abort());
+  await eventually(() => node.checks === 1);
+  skipTime(t, 300);
+  assert.equal(await client.get("k", { signal: AbortSignal.timeout(30_000) }), "k");
+});
+
+test("a call goes to its shard's primary, unless it reads from a replica, or that node is avoided or not the client's", async (t) => {
+  const [low, high, other] = [await mockNode(t), await mockNode(t), await mockNode(t)];
+  const topology = { id: "1", version: 1, nodes: Object.entries({ low, high }).map(([name, { url }]) => ({ name, http: new URL(url).host })),
+    shards: [{ primary: "high", slots: [[8192, 16383]] }, { primary: "low", slots: [[0, 8191]] }] };
+  low.describe = high.describe = other.describe = reports(topology);
+  const counts = async (client, call) => {
+    await client.get("a");
+    for (const node of [low, high, other]) node.calls.length = 0;
+    for (let count = 0; count < 6; count++) await call(client);
+    return [low, high, other].map(({ calls }) => calls.length);
+  };
+  const all = connect({ nodes: [low.url, high.url, other.url] });
+  assert.deepEqual(await counts(all, (client) => client.get("a")), [6, 0, 0]);
+  assert.deepEqual(await counts(all, (client) => client.executeAtomically([kv.op.check("a", kv.ifExists()), kv.op.put("{c}", "v")])), [0, 6, 0]);
+  assert.deepEqual(await counts(all, (client) => client.get("a", { fromReplica: true })), [2, 2, 2]);
+  assert.deepEqual(await counts(connect({ nodes: [low.url, other.url] }), (client) => client.get("{c}")), [3, 0, 3]);
+  high.handle = ({ response }) => response.destroy();
+  assert.equal((await counts(all, (client) => client.get("{c}")))[1], 1);
 });
 
 test("an abort ends the check that its call waits for", async (t) => {

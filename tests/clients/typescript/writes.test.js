@@ -71,15 +71,6 @@ test("writes with options of their own, or of a client that cannot share them, g
   }
 });
 
-test("writes go alone while the shards are unknown", async (t) => {
-  const [node, client] = await withShards(t);
-  skipTime(t, 60_000);
-  await putAll(client, ["{a}1", "{a}2"]);
-  assert.deepEqual(sent(node), ["{a}1", "{a}2"]);
-  await putAll(client, ["{a}1", "{a}2"]);
-  assert.deepEqual(sent(node), ["{a}1{a}2"]);
-});
-
 test("a batch is resent unchanged, and no write returns before its last attempt", async (t) => {
   const [node, client] = await withShards(t);
   node.handle = ({ response }) => node.calls.length === 1 && response.end(JSON.stringify({ results: [found(""), failed(503, "unavailable")] }));

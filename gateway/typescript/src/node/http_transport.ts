@@ -2,6 +2,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import type { Incoming, Transfer, Transport } from "../transport.js";
+import { closeIdleLike, lookup, MOST_NODES, noteUnanswered } from "./addresses.js";
 
 /** An idle connection closes as soon as one of fetch would: before a proxy or a NAT forgets it. It keeps no process alive. */
 const POOL = { keepAlive: true, timeout: 4000 };
@@ -9,18 +10,17 @@ const POOL = { keepAlive: true, timeout: 4000 };
 const [httpAgent, httpsAgent] = [new http.Agent(POOL), new https.Agent(POOL)];
 /** Beyond this, a slow reader of a watch slows its node down, and does not fill the memory. */
 const MOST_UNREAD_PIECES = 16;
-/** Of a cluster. A client that has seen more URLs remembers some that are gone. */
-const MOST_NODES = 1024;
 
 class HttpTransfer implements Transfer {
   readonly response: Promise<Incoming>;
   readonly #pieces: Uint8Array[] = [];
+  #hasHeaders = false;
   #isComplete = false;
   #failure: { reason: unknown } | undefined;
   #reject: ((reason: unknown) => void) | undefined;
   #wakeReader: (() => void) | undefined;
 
-  constructor(private readonly request: http.ClientRequest) {
+  constructor(private readonly request: http.ClientRequest, private readonly agent: http.Agent) {
     this.response = new Promise((resolve, reject) => {
       this.#reject = reject;
       request.on("response", (message) => { resolve(this.#receive(message)); });
@@ -29,11 +29,17 @@ class HttpTransfer implements Transfer {
     });
   }
 
+  noteSilence(): void {
+    noteUnanswered(this.request.socket);
+    closeIdleLike(this.request.socket, this.request.host, this.agent);
+  }
+
   abort(reason: unknown = new Error("aborted")): void {
     this.#failure ??= { reason };
     this.#reject?.(reason);
     this.#wakeReader?.();
     if (this.#isComplete) return; // the connection may serve another request
+    if (!this.#hasHeaders) noteUnanswered(this.request.socket);
     // A node takes a close in a request's first 100 ms for a half-close, and still executes it.
     try {
       if (this.request.socket?.readyState === "open") this.request.socket.resetAndDestroy();
@@ -42,6 +48,7 @@ class HttpTransfer implements Transfer {
   }
 
   #receive(message: http.IncomingMessage): Incoming {
+    this.#hasHeaders = true;
     message.on("data", (piece) => {
       if (this.#pieces.push(piece) >= MOST_UNREAD_PIECES) message.pause();
       this.#wakeReader?.();
@@ -82,8 +89,8 @@ export function httpTransport(given: http.Agent | undefined): Transport {
     endpoints.set(node, endpoint);
     const { isSecure, hostname, port, prefix } = endpoint;
     const agent = given ?? (isSecure ? httpsAgent : httpAgent);
-    const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent });
+    const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent, lookup });
     request.setHeader("User-Agent", "distrikv"); // web application firewalls refuse a request without one
-    return new HttpTransfer(request.end(body));
+    return new HttpTransfer(request.end(body), agent);
   };
 }
