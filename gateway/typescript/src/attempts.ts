@@ -21,6 +21,8 @@ export class Attempts {
   node: string | undefined;
   /** Of the latest attempt. */
   route: Route | undefined;
+  /** How the next attempt may travel. "stream": the call has a turn only for that. */
+  way: "stream" | "either" | "plain" = "either";
   /** The nodes that have left an attempt unanswered. */
   readonly silent: string[] = [];
   #answered: Attempt | undefined;

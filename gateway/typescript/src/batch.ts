@@ -1,11 +1,13 @@
-// Runs operations. They go to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
+// Runs operations. They go on the stream or to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
 import { keyPath, toBinary, toBytes } from "./bytes.js";
 import { Call, type Effect, inDoubt, isOutcome, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
 import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
-import type { HttpRequest, Nodes, Reply } from "./nodes.js";
+import type { HeadStart } from "./head_start.js";
+import { checkedTimeout, type HttpRequest, type Nodes, type Reply } from "./nodes.js";
 import { type Fields, isWrite, type Operation, operationJson, type ResultJson } from "./operations.js";
 import { survivesPath } from "./path_check.js";
 import { randomKey } from "./random.js";
+import type { Batch } from "./streams.js";
 import { fromEtag } from "./versions.js";
 
 export type BatchOptions = ReadOptions & WriteOptions;
@@ -18,21 +20,39 @@ const LARGE_VALUE = 1 << 20;
 /** Of the concurrent gets or writes that share a batch. Larger batches save little CPU time, and take longer to answer. */
 export const MOST_CALLS = 100;
 
-function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): [Effect, string?] {
-  if (!operations.some(isWrite)) return ["harmless"];
+function idempotencyKeyOf(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): string | undefined {
   const given = options.idempotencyKey ?? undefined;
-  if (/[^ -~]/.test(given ?? "")) throw new TypeError("idempotencyKey must be printable ASCII");
-  if (given !== undefined) return ["idempotent", given];
+  if (given !== undefined && /[^ -~]/.test(given)) throw new TypeError("idempotencyKey must be printable ASCII");
   const isPossible = !atomic || operations.every(({ fields }) => fields.op !== "get");
-  return nodes.exactlyOnce && isPossible ? ["idempotent", randomKey()] : ["unsafe"];
+  return given ?? (nodes.exactlyOnce && isPossible ? randomKey() : undefined);
 }
 
-export function batchRequest(nodes: Pick<Nodes, "ack">, operations: readonly Operation[], atomic: boolean, options: ReadOptions,
-  key?: string): HttpRequest {
-  const modes = (nodes.ack === undefined ? "" : `,"ack":${JSON.stringify(nodes.ack)}`) + (options.fromReplica ? ',"read":"replica"' : "");
+export function batchOf(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: BatchOptions): Batch {
+  const kind = operations.some(isWrite) ? "write" : options.fromReplica ? "replica read" : "read";
+  const idempotencyKey = kind === "write" ? idempotencyKeyOf(nodes, operations, atomic, options) : undefined;
+  return { operations, atomic, kind, fromReplica: Boolean(options.fromReplica), ack: nodes.ack, idempotencyKey, session: options.session };
+}
+
+function effectOf({ kind, idempotencyKey }: Batch): Effect {
+  return kind !== "write" ? "harmless" : idempotencyKey === undefined ? "unsafe" : "idempotent";
+}
+
+export function batchRequest(nodes: Nodes, batch: Batch): HttpRequest {
+  const { operations, atomic, fromReplica, ack, idempotencyKey } = batch;
+  const modes = (ack === undefined ? "" : `,"ack":${JSON.stringify(ack)}`) + (fromReplica ? ',"read":"replica"' : "");
   const body = `{"atomic":${String(atomic)}${modes},"operations":[${operations.map(operationJson).join(",")}]}`;
-  const needs = { kind: operations.some(isWrite) ? "write" : options.fromReplica ? "replica read" : "read", operations } as const;
-  return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body, needs };
+  const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
+  return { method: "POST", path: "/v1/batch", headers, body, needs: batch, streamCall: nodes.streamCallOf(batch) };
+}
+
+/** A session must see each reply, and an urgent call must not queue behind others on a stream. */
+function headStartOf(nodes: Nodes, batch: Batch, { signal, timeoutMs, session, isUrgent }: BatchOptions): HeadStart | undefined {
+  if (session !== undefined || isUrgent === true || signal?.aborted) return undefined;
+  return nodes.headStart(batch, timeoutMs === undefined ? nodes.timeoutMs : checkedTimeout(timeoutMs));
+}
+
+function valuesOf(operations: readonly Operation[], results: ResultJson[]): unknown[] {
+  return operations.map((operation, index) => operation.read(results[index] as ResultJson));
 }
 
 /** A put as a request of its own. It cannot have `if_value`. */
@@ -55,8 +75,11 @@ export function failureOf({ error, status, etag }: ResultJson): DistriKVError | 
 
 export async function executeAtomically(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<unknown[]> {
   if (operations.length === 0) return [];
-  const [effect, key] = idempotency(nodes, operations, true, options);
-  return new Call(nodes, effect, options).run(batchRequest(nodes, operations, true, options, key), (reply) => {
+  const batch = batchOf(nodes, operations, true, options);
+  const headStart = headStartOf(nodes, batch, options);
+  const prompt = headStart && await headStart.results(options.signal);
+  if (prompt) return valuesOf(operations, prompt);
+  return new Call(nodes, effectOf(batch), options).after(headStart).run(batchRequest(nodes, batch), (reply) => {
     const results = resultsOf(reply, operations);
     for (const [index, result] of results.entries()) {
       const failure = result.error?.code === "aborted" ? undefined : failureOf(result);
@@ -66,7 +89,7 @@ export async function executeAtomically(nodes: Nodes, operations: readonly Opera
       throw failure;
     }
     if (results.some(failureOf)) throw new InternalError("the batch was aborted without a cause");
-    return operations.map((operation, index) => operation.read(results[index] as ResultJson));
+    return valuesOf(operations, results);
   });
 }
 
@@ -98,15 +121,14 @@ class Progress {
 }
 
 /** A retry repeats the whole batch, because the idempotency key identifies each operation by its position. */
-export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
+async function executeWithRetries(nodes: Nodes, batch: Batch, options: BatchOptions, headStart: HeadStart | undefined,
   onTurn?: HttpRequest["onTurn"]): Promise<Outcome<unknown>[]> {
-  if (operations.length === 0) return [];
-  const [effect, key] = idempotency(nodes, operations, false, options);
+  const [{ operations }, effect] = [batch, effectOf(batch)];
   const all = operations.map((operation) => new Progress(operation));
-  const call = new Call(nodes, effect, options);
+  const call = new Call(nodes, effect, options).after(headStart);
   let callError: DistriKVError | undefined;
   try {
-    await call.run(Object.assign(batchRequest(nodes, operations, false, options, key), { onTurn }), (reply) => {
+    await call.run(Object.assign(batchRequest(nodes, batch), { onTurn }), (reply) => {
       const results = resultsOf(reply, operations);
       const errors = all.map((progress, index) => progress.take(results[index] as ResultJson));
       const isRepeatable = effect !== "unsafe" || errors.every((error) => error && !(error instanceof UnknownOutcome));
@@ -121,15 +143,27 @@ export async function execute(nodes: Nodes, operations: readonly Operation[], op
   return all.map((progress) => progress.finish(call.isInDoubt, callError));
 }
 
+export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
+  onTurn?: HttpRequest["onTurn"]): Promise<Outcome<unknown>[]> {
+  if (operations.length === 0) return [];
+  const batch = batchOf(nodes, operations, false, options);
+  const headStart = headStartOf(nodes, batch, options);
+  const prompt = headStart && await headStart.results(options.signal);
+  return prompt ? valuesOf(operations, prompt).map((value) => ({ ok: true, value })) : executeWithRetries(nodes, batch, options, headStart, onTurn);
+}
+
 export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
   const { fields } = operation;
+  const batch = batchOf(nodes, [operation], false, options);
   const path = (fields.value?.length ?? 0) > LARGE_VALUE && fields.if_value === undefined ? keyPath(fields.key ?? "") : undefined;
   if (path !== undefined && await survivesPath(nodes, fields.key ?? "", options)) {
-    const [effect, key] = idempotency(nodes, [operation], false, options);
-    return new Call(nodes, effect, options).run(putRequest(nodes, path, fields, key),
+    return new Call(nodes, effectOf(batch), options).run(putRequest(nodes, path, fields, batch.idempotencyKey),
       (reply) => operation.read({ status: reply.expect(200, 201).response.status, etag: reply.header("ETag") }));
   }
-  const [outcome] = (await execute(nodes, [operation], options)) as [Outcome<T>];
+  const headStart = headStartOf(nodes, batch, options);
+  const prompt = headStart && await headStart.results(options.signal);
+  if (prompt) return operation.read(prompt[0] as ResultJson);
+  const [outcome] = (await executeWithRetries(nodes, batch, options, headStart)) as [Outcome<T>];
   if (!outcome.ok) throw outcome.error;
   return outcome.value;
 }

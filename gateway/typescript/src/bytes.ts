@@ -87,7 +87,7 @@ export function jsonField(name: string, data: Bytes): string {
 }
 
 /** The reverse of jsonField(). */
-export function fromJsonField(text: string | undefined, base64: string | undefined): Bytes | undefined {
+export function fromJsonField(text: Bytes | undefined, base64: string | undefined): Bytes | undefined {
   if (base64 === undefined) return text;
   // Buffer skips invalid characters, which atob() reports. The copy shares no memory with the application's Buffers.
   if (Buffer && base64.length % 4 === 0 && !/[^A-Za-z\d+/=]|=[^=]/.test(base64)) return new Uint8Array(Buffer.from(base64, "base64"));

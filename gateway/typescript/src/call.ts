@@ -3,10 +3,12 @@ import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
 import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unavailable,
   UnknownOutcome } from "./errors.js";
+import type { HeadStart } from "./head_start.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
+import { NotCarried } from "./streams.js";
 import { Backoff, durationText, Stopwatch } from "./time.js";
 import type { Route } from "./transport.js";
-import type { Turn } from "./turns.js";
+import type { Turn, Turns } from "./turns.js";
 import type { Session } from "./versions.js";
 
 export interface Abortable {
@@ -85,6 +87,8 @@ export class Call {
   isRefused = false;
   readonly #open = new Attempts();
   #turn: Turn | undefined;
+  /** Until the call has taken it over. */
+  #headStart: HeadStart | undefined;
   #mayHaveWritten = false;
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
@@ -102,18 +106,14 @@ export class Call {
   async run<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs = Infinity): Promise<T> {
     const { nodes, options } = this;
     const timeoutMs = checkedTimeout(options.timeoutMs ?? nodes.timeoutMs);
-    nodes.background.countCall(1);
+    if (!this.#headStart) nodes.background.countCall(1);
     try {
       // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
-      if (!this.wait && !request.isStream && !options.isUrgent) {
-        const needs = request.needs ?? { kind: request.method === "GET" ? "read" : "write", operations: [] };
-        const started = new Stopwatch();
-        this.#turn = { needs, attempts: this.#open, started, taken: started, state: "none", refusals: 0 };
-        await nodes.turns.take(this.#turn, timeoutMs, options.signal);
-        request.onTurn?.(this.#turn.started);
-      }
+      if (options.isUrgent) this.#open.way = "plain";
+      else if (!this.wait && !request.isStream) await this.#takeTurn(request, timeoutMs, this.#headStart?.sent ?? new Stopwatch());
+      if (this.#turn) request.onTurn?.(this.#turn.started);
       const result = await this.#attempts(request, read, retryMs, timeoutMs);
-      if (this.#turn) nodes.turns.noteAnswer(this.#turn, this.isRefused);
+      if (this.#turn) this.#turns.noteAnswer(this.#turn, this.isRefused);
       return result;
     } catch (error) {
       if (!this.#mayHaveWritten || error !== options.signal?.reason || !deniesWrite(error)) throw error;
@@ -124,20 +124,52 @@ export class Call {
     }
   }
 
+  /** Makes that the first attempt of run(), which must follow at once. */
+  after(headStart: HeadStart | undefined): this {
+    this.#headStart = headStart;
+    return this;
+  }
+
+  get #turns(): Turns {
+    return this.#open.way === "stream" ? this.nodes.streamTurns : this.nodes.turns;
+  }
+
+  async #takeTurn(request: HttpRequest, timeoutMs: number, started: Stopwatch): Promise<void> {
+    const attempts = this.#open;
+    if (this.#headStart ?? (attempts.way === "either" && request.streamCall && this.nodes.expectsStream)) attempts.way = "stream";
+    const needs = request.needs ?? { kind: request.method === "GET" ? "read" : "write", operations: [] };
+    this.#turn = { needs, attempts, started, taken: started, state: "none", refusals: 0 };
+    if (this.#headStart) this.#turns.track(this.#turn);
+    else await this.#turns.take(this.#turn, timeoutMs, this.options.signal);
+  }
+
+  /** The call goes on with plain requests, at the same node, and needs a turn for those. */
+  async #leaveStream(request: HttpRequest, timeoutMs: number): Promise<void> {
+    const [attempts, turn] = [this.#open, this.#open.way === "stream" ? this.#turn : undefined];
+    if (turn) this.#turns.end(turn);
+    attempts.way = "plain";
+    attempts.asked.delete(attempts.node ?? "");
+    try {
+      if (turn) await this.#takeTurn(request, timeoutMs, turn.started);
+    } catch (error) {
+      throw error instanceof DistriKVError && !this.options.signal?.aborted ? this.#final(error) : error;
+    }
+  }
+
   /** A write is closed, or it could overwrite a later one. A read may linger, and then keeps its turn. */
   async #end(): Promise<void> {
-    const { turns, background } = this.nodes;
+    const turns = this.#turns;
     const overdue = this.#open.takeOverdue();
-    const isFlood = this.#turn && overdue.length > 0 && !overdue.at(-1)?.isUnsent && turns.countAbandoned();
+    const last = overdue.at(-1);
+    const isFlood = this.#turn && last && !last.isUnsent && !last.isShared && turns.countAbandoned();
     const lingering = isFlood && this.#turn?.needs.kind !== "write" && overdue.pop();
     for (const transfer of overdue) transfer.abort();
-    if (lingering) await background.linger(lingering);
+    if (lingering) await this.nodes.background.linger(lingering);
     if (this.#turn) turns.end(this.#turn, isFlood && !lingering);
   }
 
   async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number): Promise<T> {
     const { signal, session } = this.options;
-    const { turns } = this.nodes;
     const began = this.#turn?.taken ?? new Stopwatch();
     const waitMs = this.wait?.ms ?? 0;
     const leftMs = (): number => waitMs + Math.min(timeoutMs - (this.#turn?.started ?? began).elapsedMs, LONGEST_TIMEOUT_MS - began.elapsedMs);
@@ -147,16 +179,20 @@ export class Call {
     // A silent node must not use up the timeout, yet a slow node must get a longer attempt.
     let patienceMs = this.effect === "unsafe" ? timeoutMs : Math.min(timeoutMs / 4, waitMs > 0 ? FIRST_WAIT_PATIENCE_MS : Infinity);
     for (let attempt = began; ; attempt = new Stopwatch()) {
-      signal?.throwIfAborted();
       try {
-        const reply = await this.#send(request, Math.min(patienceMs, leftMs()), this.wait ? began.elapsedMs : 0);
+        const reply = await this.#send(request, patienceMs, leftMs(), this.wait ? began.elapsedMs : 0);
         session?.merge(reply.header("X-Session") ?? "new");
         const result = read(reply);
         // A node that is cut off from the cluster answers probes, so only another node's success shows its fault.
         for (const node of this.#open.silent) if (node !== this.#open.node) this.nodes.avoid(node);
         return result;
       } catch (error) {
-        const [turn, { node }] = [this.#turn, this.#open];
+        if (error instanceof NotCarried) {
+          await this.#leaveStream(request, timeoutMs);
+          if (hasTime()) continue;
+          throw this.#final(new Unavailable(`the call was not sent in time: ${error.message}`));
+        }
+        const [turns, turn, { node }] = [this.#turns, this.#turn, this.#open];
         const makesWay = turn && node && (isTransient(error) || signal?.aborted) && turns.noteFailure(turn, attempt, this.nodes.isDown(node));
         signal?.throwIfAborted();
         if (!(error instanceof DistriKVError)) throw error;
@@ -171,14 +207,18 @@ export class Call {
     }
   }
 
-  #send(request: HttpRequest, patienceMs: number, elapsedMs: number): Promise<Reply> {
+  #send(request: HttpRequest, patienceMs: number, leftMs: number, elapsedMs: number): Promise<Reply> {
     const { session, signal, isUrgent } = this.options;
+    const first = this.#headStart;
+    this.#headStart = undefined;
+    if (!first) signal?.throwIfAborted();
     this.#mayHaveWritten = this.effect !== "harmless";
+    if (first) return this.nodes.takeOver(request, this.#open, first, patienceMs, signal);
     if (isUrgent) request = { ...request, isUrgent };
     const waitMs = Math.max(0, (this.wait?.ms ?? 0) - elapsedMs);
     if (this.wait) request = { ...request, query: { ...request.query, ...waitQuery(this.wait, elapsedMs) } };
     if (session) request = { ...request, headers: { ...request.headers, "X-Session": session.toString() } };
-    return this.nodes.exchange(request, this.#open, patienceMs, waitMs, signal);
+    return this.nodes.exchange(request, this.#open, Math.min(patienceMs, leftMs), waitMs, leftMs, signal);
   }
 
   #final(error: DistriKVError): DistriKVError {

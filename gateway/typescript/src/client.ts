@@ -19,6 +19,7 @@ import { checkedOptions, NO_OPTIONS, operationOptions } from "./options.js";
 import { reserveRequest, withReservedRequest } from "./request_limit.js";
 import { count, deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions } from "./scan.js";
 import type { Sha256 } from "./sha256.js";
+import type { Streams } from "./streams.js";
 import { afterThisTask, afterThisTurn, onAbort } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
 import type { Transport } from "./transport.js";
@@ -39,6 +40,7 @@ interface Writer {
 /** What the client for Node replaces. */
 interface Runtime {
   transport?: Transport | undefined;
+  streams?: Streams | undefined;
   reader?: (nodes: Nodes) => Reader;
   writer?: (nodes: Nodes) => Writer;
   sha256?: Sha256;
@@ -56,7 +58,7 @@ export class Client {
   /** @internal */
   constructor(options: ClientOptions, runtime: Runtime); // eslint-disable-line @typescript-eslint/unified-signatures
   constructor(options: ClientOptions, runtime: Runtime = {}) {
-    this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport, runtime.sha256);
+    this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport, runtime.sha256, runtime.streams);
     this.#reader = runtime.reader?.(this.#nodes) ?? { get: (operation, given) => executeOne(this.#nodes, operation, given) };
     this.#writer = runtime.writer?.(this.#nodes) ?? { write: (operation, given) => executeOne(this.#nodes, operation, given) };
     // Outside of Node, a server's requests may be unable to share a fetch.

@@ -33,7 +33,7 @@ interface Check {
 
 type Answer = Partial<Lineage> & Layout & { error?: Partial<ErrorJson> };
 
-export function topologyRequest({ node, headers: { Authorization } }: Outgoing): Outgoing {
+export function topologyRequest({ node, headers: { Authorization } }: Pick<Outgoing, "node" | "headers">): Outgoing {
   return { method: "GET", node, target: "/v1/topology", headers: Authorization ? { Authorization } : {} };
 }
 
@@ -45,20 +45,20 @@ export class ClusterCheck {
   readonly #checks = new Map<string, Check>();
 
   /** `onMember` gets the answer to each check that has passed. */
-  constructor(private readonly transport: Transport, private readonly onMember: (layout: Layout) => void) {}
+  constructor(private readonly transport: Transport, private readonly onMember: (node: string, layout: Layout) => void) {}
 
-  /** Like the transport, but the request waits until its node has passed a check. `response` may reject with NotSent. */
-  send(request: Outgoing): Transfer {
+  /** Calls `start` once the request's node has passed a check. `response` may reject with NotSent. */
+  send(request: Outgoing, start: () => Transfer): Transfer {
     const name = `${request.node} ${request.headers.Authorization ?? ""}`;
     const check = this.#checkOf(name, request);
-    if (check.hasPassed) return this.transport(request);
+    if (check.hasPassed) return start();
     const ended = new AbortController();
     let transfer: Transfer | undefined;
     const sendLater = async (): Promise<Incoming> => {
       await this.#await(name, check, ended.signal);
       try {
         ended.signal.throwIfAborted();
-        transfer = this.transport(request);
+        transfer = start();
       } catch (cause) {
         throw new NotSent(cause, true);
       }
@@ -67,6 +67,8 @@ export class ClusterCheck {
     return {
       response: sendLater(),
       get isUnsent() { return !transfer; },
+      get isShared() { return transfer?.isShared; },
+      get progress() { return transfer?.progress; },
       noteSilence() { (transfer ?? check.transfer).noteSilence?.(); },
       abort(reason) {
         ended.abort(reason);
@@ -115,7 +117,7 @@ export class ClusterCheck {
       this.hasAnswer ||= isLineage || code !== undefined;
       const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;
       if (refusal !== undefined) throw new Unavailable(`${node} ${refusal}`);
-      if (isLineage) this.onMember(reported);
+      if (isLineage) this.onMember(node, reported);
       if (code !== undefined && isTransient(errorOf(response.status, { code, message }))) {
         throw new Unavailable(`cannot identify the cluster of ${node}: ${message}`);
       }

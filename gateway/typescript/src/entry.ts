@@ -30,11 +30,11 @@ export class Group extends Keyed {}
 
 /** A record in a batch's result, a page or an event. */
 export interface EntryJson {
-  key?: string;
+  key?: Bytes;
   key_b64?: string;
   prefix?: string;
   prefix_b64?: string;
-  value?: string;
+  value?: Bytes;
   value_b64?: string;
   etag?: string | undefined;
   ttl_ms?: number | undefined;

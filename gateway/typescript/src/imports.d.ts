@@ -1,6 +1,14 @@
 // The parts of other modules that the package uses, so that tsc alone can compile it. This file is not shipped: users have the real types.
 // `noResolve` in tsconfig.json keeps those out of this build, where they would clash.
 
+declare module "node:buffer" {
+  export interface Buffer extends Uint8Array {
+    /** As UTF-8. */
+    toString(): string;
+  }
+  export const Buffer: { from(data: string | Uint8Array, encoding?: "latin1"): Buffer; byteLength(text: string): number };
+}
+
 declare module "node:crypto" {
   export function createHash(algorithm: "sha256"): { update(data: Uint8Array): unknown; digest(encoding: "hex"): string };
 }
@@ -20,6 +28,8 @@ declare module "node:http" {
     readonly remotePort: number | undefined;
     destroy(): void;
     resetAndDestroy(): void;
+    ref(): void;
+    unref(): void;
   }
 
   export interface Agent {
@@ -55,6 +65,36 @@ declare module "node:http" {
 
 declare module "node:https" {
   export { Agent, request } from "node:http";
+}
+
+declare module "ws" {
+  import type { Agent, ClientRequest, IncomingMessage, LookupFunction, Socket } from "node:http";
+
+  export class WebSocket {
+    static readonly OPEN: number;
+    readonly readyState: number;
+    readonly bufferedAmount: number;
+    constructor(url: string, options: {
+      agent: Agent; headers: object; lookup: LookupFunction; perMessageDeflate: false; finishRequest(request: ClientRequest): void;
+    });
+    on(event: "upgrade", listener: (response: { socket: Socket }) => void): this;
+    on(event: "unexpected-response", listener: (request: ClientRequest, response: IncomingMessage) => void): this;
+    on(event: "open", listener: () => void): this;
+    on(event: "message", listener: (message: Uint8Array) => void): this;
+    on(event: "error", listener: (error: Error) => void): this;
+    on(event: "close", listener: (code: number) => void): this;
+    send(message: Uint8Array): void;
+    close(code: number): void;
+    terminate(): void;
+  }
+}
+
+declare module "msgpackr/pack" {
+  export const Packr: new (options: { useRecords: false }) => { pack(value: unknown): Uint8Array };
+}
+
+declare module "msgpackr/unpack" {
+  export const Unpackr: new (options: { useRecords: false }) => { unpack(bytes: Uint8Array): unknown; unpackMultiple(bytes: Uint8Array): unknown[] };
 }
 
 declare module "express-session" {

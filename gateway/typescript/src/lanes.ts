@@ -51,6 +51,10 @@ export class Lanes {
   /** `readTopology` gives the JSON of /v1/topology, or rejects. */
   constructor(private readonly shareSize: number, private readonly readTopology: (route: Route) => Promise<unknown>) {}
 
+  get hasLimits(): boolean {
+    return this.#limited.size > 0;
+  }
+
   /** The call's lane, if that is limited. */
   find(needs: Needs): Lane | undefined {
     for (const [name, { used, share }] of this.#limited) if (used.elapsedMs > UNUSED_MS && !share.hasWaiters) this.#lift(name);

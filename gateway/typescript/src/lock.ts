@@ -1,5 +1,5 @@
 // A lock: a key that is attached to a lease of its own. Its first version is the fencing token.
-import { batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
+import { batchOf, batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions } from "./call.js";
 import type { Entry } from "./entry.js";
@@ -14,7 +14,7 @@ import { KEY_POLL_MS, survivesPath } from "./path_check.js";
 import { randomKey } from "./random.js";
 import { Refusals } from "./refusals.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted, withAnySignal } from "./time.js";
-import { compareVersions, fromEtag, type Version } from "./versions.js";
+import { compareVersions, fromEtag, type Session, type Version } from "./versions.js";
 import { LONGEST_WAIT_MS, slices, stretched, wait, type WaitOptions, waitPath } from "./wait.js";
 
 export interface LockOptions extends WaitOptions {
@@ -39,12 +39,13 @@ const keyChanged = (): ConditionFailed => new ConditionFailed("the lock's key ha
 const PUT_ENDED = new Error("the put has ended");
 
 /** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
-async function committedPut(call: Call, nodes: Nodes, path: string | undefined, put: Operation<PutResult>): Promise<Version> {
+async function committedPut(call: Call, nodes: Nodes, path: string | undefined, put: Operation<PutResult>, session?: Session): Promise<Version> {
   if (path !== undefined) {
     const request = putRequest(nodes, path, put.fields, randomKey());
     return call.run({ ...request, query: { ...request.query, ack: "committed" } }, (reply) => fromEtag(reply.expect(200, 201).header("ETag")));
   }
-  return call.run(batchRequest({ ack: "committed" }, [put], false, {}, randomKey()), (reply) => {
+  const batch = batchOf(nodes, [put], false, { idempotencyKey: randomKey(), session });
+  return call.run(batchRequest(nodes, { ...batch, ack: "committed" }), (reply) => {
     const [result] = resultsOf(reply, [put]) as [ResultJson];
     const failure = failureOf(result);
     if (failure) throw failure;
@@ -251,7 +252,7 @@ export class Lock {
     this.#openUpdates++;
     try {
       const path = await pathOf(this.#nodes, this.key, options);
-      this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, path, put));
+      this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, path, put, options.session));
       this.#openUpdates--;
     } catch (error) {
       const isInDoubt = !(error instanceof DistriKVError) || error instanceof UnknownOutcome || error instanceof InternalError;

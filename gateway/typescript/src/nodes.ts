@@ -5,15 +5,17 @@ import { type Bytes, joined, jsonIn, type Query, queryString } from "./bytes.js"
 import { NotSent } from "./cluster_check.js";
 import { Dispatch } from "./dispatch.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { HeadStart } from "./head_start.js";
 import type { Needs } from "./lanes.js";
 import type { Layout } from "./primaries.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { type Sha256, sha256 } from "./sha256.js";
 import { readBody, Silence } from "./silence.js";
+import { type Batch, NotCarried, type StreamCall, type Streams } from "./streams.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted } from "./time.js";
 import { type Fetch, fetchTransport, type Incoming, type Route, SMALL_BODY_BYTES, type Transport, untilConnectEnds } from "./transport.js";
-import { Turns } from "./turns.js";
+import { STALL_MS, STREAM_CALLS_PER_TURN, Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
 export interface ClientOptions {
@@ -30,7 +32,7 @@ export interface ClientOptions {
   ack?: "committed" | "local" | undefined;
   /** Each write's result then stays on disk for ten minutes. False saves that, but such a write cannot be resent. Default: true. */
   exactlyOnce?: boolean | undefined;
-  /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
+  /** How many plain requests run at once, and a fifteenth of the calls on streams. Waits, locks, watches and renewals do not count. Default: 64. */
   maxConnections?: number | undefined;
   /** Lets stalled calls make way for others, so that up to five times maxConnections are open. Default: true, unless you set that limit. */
   yieldStalledCalls?: boolean | undefined;
@@ -49,6 +51,8 @@ export interface HttpRequest {
   body?: Bytes;
   /** Without it, only a GET counts as a read, and its shards are unknown. */
   needs?: Needs | undefined;
+  /** The same request for the stream, if that can carry it. */
+  streamCall?: StreamCall | undefined;
   /** Of a request that several callers share. */
   route?: Route | undefined;
   /** The body of a success is left unread. */
@@ -83,7 +87,7 @@ export class Reply {
   }
 
   json(): { error?: Partial<ErrorJson> } {
-    return jsonIn(this.pieces);
+    return this.response.json ?? jsonIn(this.pieces);
   }
 
   /** For a reply that the caller did not expect. */
@@ -143,6 +147,7 @@ function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError
 
 /** The error of a transfer, as its caller gets it. */
 function failureAt(node: string, error: unknown): unknown {
+  if (error instanceof NotCarried) return error;
   if (!(error instanceof NotSent)) return noReply(node, error);
   return error.isRefusal ? error.cause : noReply(node, error.cause, true);
 }
@@ -166,6 +171,7 @@ export class Nodes {
   readonly ack: ClientOptions["ack"];
   readonly exactlyOnce: boolean;
   readonly turns: Turns;
+  readonly streamTurns: Turns;
   /** Whether all callers have the same route. */
   readonly hasOneRoute: boolean;
   readonly background = new Background();
@@ -185,25 +191,65 @@ export class Nodes {
   #uploadBytes = 0;
   #hasAnswer = false;
   #hasWarned = false;
+  /** Of a client with streams whose callers all have the same route. */
+  readonly #onlyRoute: Route | undefined;
   /** The last list of nodes, as given and as checked. */
   #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
-  constructor(options: ClientOptions, transport?: Transport, readonly hash: Sha256 = sha256) {
+  constructor(options: ClientOptions, transport?: Transport, readonly hash: Sha256 = sha256, streams?: Streams) {
     this.#options = { ...options };
     this.#transport = transport ?? fetchTransport(options.fetch);
     this.#usesGlobalFetch = !transport && !options.fetch;
     // A page may be unable to read the topology, and a given fetch may be a mock.
     const mayReadTopology = options.checkCluster !== false && !options.fetch && !pageUrl();
-    this.#dispatch = new Dispatch(this.#transport, this.background, !mayReadTopology ? "none" : transport ? "all" : "without TLS");
+    const sources = !mayReadTopology ? "none" : transport ? "all" : "without TLS";
+    // A stream has one token.
+    const { nodes, token } = options;
+    this.#dispatch = new Dispatch(this.#transport, mayReadTopology && typeof token !== "function" ? streams : undefined, this.background, sources);
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
     const mayYield = options.yieldStalledCalls ?? options.maxConnections === undefined;
-    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.topology(route));
-    const { nodes, token } = options;
+    const turnsOf = (scale: number): Turns =>
+      new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.topology(route), scale);
+    [this.turns, this.streamTurns] = [turnsOf(1), turnsOf(STREAM_CALLS_PER_TURN)];
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
+    if (this.hasOneRoute && this.#dispatch.streams) this.#onlyRoute = { urls: this.#urls(), token: token as string | undefined };
+  }
+
+  get expectsStream(): boolean {
+    return this.#dispatch.expectsStream;
+  }
+
+  streamCallOf(batch: Batch): StreamCall | undefined {
+    return this.#dispatch.streams?.callOf(batch);
+  }
+
+  /** Sends the batch if nothing stands in its way: its node is sound, the stream to that is ready, and a turn is free. */
+  headStart(batch: Batch, timeoutMs: number): HeadStart | undefined {
+    const route = this.#onlyRoute;
+    // With a short timeout, a Call would take over too late for its first retry.
+    if (!route || !this.expectsStream || timeoutMs < 8 * STALL_MS) return undefined;
+    const node = this.#rotation.peek(route.urls, this.#dispatch.primaries.ofOperations(batch, route.urls));
+    const stream = node === undefined ? undefined : this.#dispatch.readyStream(node);
+    const call = stream && this.streamCallOf(batch);
+    if (!call || !this.streamTurns.takeUntracked()) return undefined;
+    this.#rotation.advance();
+    this.background.countCall(1);
+    return new HeadStart(node as string, route, stream.send(call, timeoutMs), this.#endHeadStart);
+  }
+
+  readonly #endHeadStart = (): void => {
+    this.streamTurns.endUntracked();
+    this.background.countCall(-1);
+  };
+
+  /** As exchange(), for a request that is under way. */
+  takeOver(request: HttpRequest, attempts: Attempts, first: HeadStart, patienceMs: number, signal: AbortSignal | undefined): Promise<Reply> {
+    attempts.route = first.route;
+    return this.#receive(request, first, attempts, patienceMs, -first.sent.elapsedMs, signal);
   }
 
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
@@ -236,8 +282,10 @@ export class Nodes {
   /**
    * Sends the request to the next node. If that is silent for `patienceMs`, after a wait of `waitMs`, it throws Unavailable
    * if the request cannot have arrived, and otherwise UnknownOutcome. The reply may be that of an earlier one of the call's `attempts`.
+   * It throws NotCarried if the request must be repeated as a plain one. `leftMs` remain of the call's timeout.
    */
-  async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
+  async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, leftMs: number,
+    signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
     const node = this.#rotation.choose(urls, attempts, this.#preferred(urls, request));
@@ -248,7 +296,8 @@ export class Nodes {
     const outgoing = { method, node, target, headers: headersOf(request, node, token), body };
     signal?.throwIfAborted();
     const sent = new Stopwatch();
-    const transfer = this.#dispatch.send(outgoing, this.#hasAnswer);
+    const call = attempts.way === "plain" ? undefined : request.streamCall;
+    const transfer = this.#dispatch.send(outgoing, call && { call, isRequired: attempts.way === "stream", timeoutMs: leftMs }, this.#hasAnswer);
     return this.#receive(request, { node, url: node + target, sent, transfer }, attempts, patienceMs, waitMs, signal);
   }
 
@@ -279,8 +328,10 @@ export class Nodes {
     return this.background.run(end, Promise.race([first, sleep(LEAST_LATE_MS, end.signal)])).finally(() => { end.abort(); });
   }
 
-  async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, waitMs: number,
+  /** Silence counts from `startMs` on: after a wait, or from the past. */
+  async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, startMs: number,
     signal: AbortSignal | undefined): Promise<Reply> {
+    const waitMs = Math.max(0, startMs);
     let { node } = attempt;
     const answer = attempts.firstAnswer(attempt);
     const bytes = request.body?.length ?? 0;
@@ -292,14 +343,20 @@ export class Nodes {
       timeout = new Error(attempt.transfer.isUnsent ? `timed out${CHECK_ADVICE}` : "timed out");
       attempts.interrupt(timeout, waitMs === 0 && bytes <= LARGE_UPLOAD_BYTES && !request.isTake);
     };
-    const silence = new Silence(patienceMs, giveUp, waitMs);
-    const late = isSmall ? new Silence(this.#lateMs, () => { this.#rotation.suspect(node); }) : undefined;
+    const silence: Silence = new Silence(patienceMs, () => {
+      const quietMs = attempt.transfer.progress?.elapsedMs ?? Infinity;
+      if (quietMs < patienceMs) silence.reset(-quietMs);
+      else giveUp();
+    }, startMs);
+    const late = isSmall ? new Silence(this.#lateMs, () => { this.#rotation.suspect(node); }, startMs) : undefined;
     const cancels = [
       onAbort(signal, () => { attempts.interrupt(signal?.reason, isSmall); }),
       onAbort(waitMs > 0 ? this.#silenceOf(node) : undefined, () => { if (attempts.awaitsHeaders) giveUp(); }),
     ];
     this.#uploadBytes += bytes;
-    if (bytes > 0 && waitMs === 0) void silence.followUpload(() => this.#uploadBytes, async (end) => isSuccess(await this.#health(node, end)));
+    if (bytes > 0 && waitMs === 0 && !attempt.transfer.isShared && attempts.way !== "stream") {
+      void silence.followUpload(() => this.#uploadBytes, async (end) => isSuccess(await this.#health(node, end)));
+    }
     try {
       const [answered, response] = await answer;
       late?.stop();
@@ -313,8 +370,9 @@ export class Nodes {
     } catch (error) {
       if (timeout || (signal?.aborted && (waitMs === 0 || attempt.sent.elapsedMs > BRIEF_WAIT_MS))) this.#rotation.suspect(node);
       signal?.throwIfAborted();
-      this.#dispatch.check.forget(node);
       const failure = failureAt(node, error);
+      if (failure instanceof NotCarried) throw failure;
+      this.#dispatch.check.forget(node);
       if (timeout) attempts.silent.push(node);
       else if (failure instanceof DistriKVError) this.#rotation.fail(node, failure);
       throw failure;

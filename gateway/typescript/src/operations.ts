@@ -1,5 +1,5 @@
 // Operations and conditions: how each is written in a batch, and how its result is read.
-import { type Bytes, checkedBytes, jsonField } from "./bytes.js";
+import { type Bytes, checkedBytes, jsonField, toText } from "./bytes.js";
 import { Entry, type EntryJson, type Listing, listingOf, valueOf } from "./entry.js";
 import type { ErrorJson } from "./errors.js";
 import { baseOf, checkedDelay, checkedJob, readReceipt } from "./jobs/layout.js";
@@ -93,6 +93,8 @@ export interface Operation<T = unknown> {
   readonly read: (json: ResultJson) => T;
   /** @internal Its operationJson(), if that is known. */
   readonly json?: string;
+  /** @internal Of a get that reads neither the content type nor the lease. */
+  readonly needsOnlyValue?: boolean;
   /** @internal Of op.addJob(). Each call chooses the key, and jobs/batch.ts completes the operation. */
   readonly adds?: { base: string; delayMs: number };
   /** @internal Of op.finishJob(): the deletes that follow this one. */
@@ -142,9 +144,9 @@ function readValue(json: ResultJson): Bytes | undefined {
   return valueOf(json);
 }
 
-/** As op.get(), for only the value. An Entry would cost more CPU time than the rest of a batched get. */
+/** As op.get(), for only the value. An Entry would cost more CPU time than the rest of a get on the stream. */
 export function valueGet(key: Bytes): Operation<Bytes | undefined> {
-  return { fields: { op: "get", key: checkedBytes("key", key) }, read: readValue };
+  return { fields: { op: "get", key: checkedBytes("key", key) }, read: readValue, needsOnlyValue: true };
 }
 
 /** The operations of a batch. Their results are those of the client's methods. */
@@ -169,7 +171,7 @@ export const op = {
     fields.by = checkedInteger("the amount", by);
     if (options.min !== undefined) fields.min = checkedInteger("a bound", options.min);
     if (options.max !== undefined) fields.max = checkedInteger("a bound", options.max);
-    return { fields, read: (json) => ({ value: BigInt(json.value ?? ""), version: fromEtag(json.etag) }) };
+    return { fields, read: (json) => ({ value: BigInt(toText("value", json.value ?? "")), version: fromEtag(json.etag) }) };
   },
 
   touch(key: Bytes, options: TouchOptions): Operation<Version | undefined> {

@@ -3,8 +3,10 @@ import type { Needs } from "./lanes.js";
 import { isWrite } from "./operations.js";
 import { slotOf } from "./slots.js";
 
-/** The part of /v1/topology that says where the shards are. */
+/** The part of /v1/topology that says where to send calls. */
 export interface Layout {
+  /** Whether the node that has answered serves the stream. */
+  stream?: boolean;
   version?: number;
   nodes?: { name: string; http?: string }[];
   shards?: { primary?: string; slots?: [number, number][] }[];

@@ -23,11 +23,7 @@ export class Queue {
    * Returns undefined, without a place, `limitMs` after that start or when the signal is aborted.
    */
   async take(began: Stopwatch, limitMs: number, signal: AbortSignal | undefined): Promise<Stopwatch | undefined> {
-    if (this.free > 0) {
-      this.free--;
-      return began;
-    }
-    if (this.#takeSlow(0)) return began;
+    if (this.takeIfFree() || this.#takeSlow(0)) return began;
     const before = this.#lastSuccess;
     const started = (): Stopwatch => (this.#lastSuccess === before ? began : (this.#lastSuccess as Stopwatch));
     let wake = (): void => undefined;
@@ -43,6 +39,12 @@ export class Queue {
     }
     cancel();
     return this.#waiting.delete(waiter) ? undefined : started();
+  }
+
+  takeIfFree(): boolean {
+    if (this.free <= 0) return false;
+    this.free--;
+    return true;
   }
 
   giveBack(): void {

@@ -53,6 +53,16 @@ export class Rotation {
     return preferred?.find((node) => fresh.includes(node)) ?? fresh[this.#turn++ % fresh.length] as string;
   }
 
+  /** The node for a first attempt, unless that is avoided. It changes nothing: call advance() after the attempt has started. */
+  peek(all: readonly string[], preferred: string | undefined): string | undefined {
+    const node = preferred ?? all[this.#turn % all.length] as string;
+    return this.#avoided.has(node) ? undefined : node;
+  }
+
+  advance(): void {
+    this.#turn++;
+  }
+
   /** Throws Unavailable if the node keeps failing, and another call has just tried it. */
   admit(node: string, isUrgent: boolean): void {
     const health = this.#avoided.get(node);

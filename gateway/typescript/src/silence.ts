@@ -3,7 +3,7 @@ import { sleep, Stopwatch } from "./time.js";
 import type { Incoming } from "./transport.js";
 
 /** Of all uploads together. A node may refuse a slower one. */
-const SLOWEST_BYTES_PER_S = 64 << 10;
+export const SLOWEST_BYTES_PER_S = 64 << 10;
 
 export class Silence {
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -21,7 +21,7 @@ export class Silence {
     const due = performance.now() + waitMs + this.patienceMs;
     // A timer is late if the application has blocked the event loop. That time is not the node's: its answer may be waiting in the socket.
     const makeUp = (): void => { this.#timer = setTimeout(this.react, Math.min(Math.max(0, performance.now() - due), this.patienceMs / 2)); };
-    this.#timer = setTimeout(makeUp, waitMs + this.patienceMs);
+    this.#timer = setTimeout(makeUp, Math.max(0, waitMs + this.patienceMs));
   }
 
   /**

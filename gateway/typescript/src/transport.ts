@@ -1,6 +1,6 @@
 // What the client needs from an HTTP library, and how fetch provides it.
 import type { Bytes } from "./bytes.js";
-import { onAbort } from "./time.js";
+import { onAbort, type Stopwatch } from "./time.js";
 
 /** A larger body may be slow because of the link. */
 export const SMALL_BODY_BYTES = 64 << 10;
@@ -23,6 +23,8 @@ export interface Outgoing {
 
 export interface Incoming {
   readonly status: number;
+  /** The body, if it has arrived in another form than JSON text. */
+  readonly json?: object;
   header(name: string): string | undefined;
   /** The unread body, if all of it has arrived. */
   takeRest?(): Uint8Array[] | undefined;
@@ -35,6 +37,10 @@ export interface Transfer {
   readonly response: Promise<Incoming>;
   /** True while the request waits inside the client. */
   readonly isUnsent?: boolean;
+  /** Other requests use its connection too, so an abort leaves that open. */
+  readonly isShared?: boolean | undefined;
+  /** Since a request that was ahead of it on that connection last succeeded. */
+  readonly progress?: Stopwatch | undefined;
   /** The caller has run out of patience, and its retry should take another way to the same URL. */
   noteSilence?(): void;
   /** Frees the connection, and makes a pending `response` or read() reject. */

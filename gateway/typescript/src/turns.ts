@@ -1,4 +1,4 @@
-// Limits the calls that run at once, because each needs a connection.
+// Limits the calls that run at once, because each needs a connection. Calls on streams have their own, more numerous turns.
 //
 // A node holds a request to a dead shard for seconds. So such calls may make way for new ones: an unanswered request is parked,
 // which means that it stays open without its turn, and retries have their own turns. If others wait, its lane is also limited.
@@ -15,10 +15,12 @@ const LONGEST_SHARE = 0.75;
 const LONGEST_SHARE_OF_RETRY = 0.9;
 /** With the default limit, this is enough for 50 requests a second that a node holds for five seconds each. */
 const PARKED_PER_TURN = 3;
+/** So many calls on streams count as one plain request. With the default limit, fewer than 4,096 are then open, as a node asks. */
+export const STREAM_CALLS_PER_TURN = 15;
 /** Of the turns, for each lane that is limited. */
 const LANE_SHARE = 0.25;
 /** An attempt that fails after this time has stalled. */
-const STALL_MS = 100;
+export const STALL_MS = 100;
 /** After a stall, more are expected for this long. */
 export const STALLS_EXPECTED_MS = 5000;
 /** The same for reads alone. It is shorter, because gets are not batched meanwhile, and so need more processor time. */
@@ -60,14 +62,14 @@ export class Turns {
   #slowest = { ms: 0, since: new Stopwatch() };
   #closes = { count: 0, since: new Stopwatch() };
 
-  /** While no stalls are expected, a request is parked only after `lateMs`. */
-  constructor(count: number, private readonly lateMs: number, mayYield: boolean, readTopology: (route: Route) => Promise<unknown>) {
+  /** While no stalls are expected, a request is parked only after `lateMs`. `scale` multiplies all limits but that of the retries. */
+  constructor(count: number, private readonly lateMs: number, mayYield: boolean, readTopology: (route: Route) => Promise<unknown>, scale = 1) {
     if (!(count >= 1) || Math.floor(count) !== count) throw new RangeError(`maxConnections must be a positive integer, not ${String(count)}`);
-    this.#calls = new Queue(count);
+    this.#calls = new Queue(scale * count);
     this.#retries = new Queue(count);
-    this.lanes = new Lanes(Math.ceil(LANE_SHARE * count), readTopology);
+    this.lanes = new Lanes(Math.ceil(LANE_SHARE * scale * count), readTopology);
     this.#yields = mayYield && !hasRequestLimit();
-    this.#freeParking = this.#yields ? PARKED_PER_TURN * count : 0;
+    this.#freeParking = this.#yields ? PARKED_PER_TURN * scale * count : 0;
   }
 
   get expectsReadStalls(): boolean {
@@ -92,8 +94,22 @@ export class Turns {
       if (lane.hasShards) turn.share = passed;
       else passed.giveBackSlowly();
     }
-    turn.state = "running";
     turn.taken = new Stopwatch();
+    this.track(turn);
+  }
+
+  /** For a call that has no Turn yet. It ends with endUntracked(), unless it calls track(). */
+  takeUntracked(): boolean {
+    return !this.lanes.hasLimits && this.#calls.takeIfFree();
+  }
+
+  endUntracked(): void {
+    this.#calls.noteSuccess();
+    this.#calls.giveBack();
+  }
+
+  track(turn: Turn): void {
+    turn.state = "running";
     this.#running.add(turn);
   }
 

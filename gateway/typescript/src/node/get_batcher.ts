@@ -1,7 +1,7 @@
 // Sends the gets of one turn of the event loop as a batch. The batch has one attempt, and delivers only values and missing keys.
 // After anything else a get is sent alone, so its retries and its error never depend on other gets.
 // The options `token` and `nodes` may depend on the caller's async context, so each get reads them, and is sent alone, from its own call.
-import { batchRequest, executeOne, MOST_CALLS, resultsOf } from "../batch.js";
+import { batchOf, batchRequest, executeOne, MOST_CALLS, resultsOf } from "../batch.js";
 import { Call, type ReadOptions } from "../call.js";
 import type { Needs } from "../lanes.js";
 import { checkedTimeout, type Nodes } from "../nodes.js";
@@ -103,7 +103,7 @@ export class GetBatcher {
     let results: ResultJson[] = [];
     try {
       // Its gets may belong to different lanes, so it waits in none.
-      const request = Object.assign(batchRequest(this.nodes, operations, false, options),
+      const request = Object.assign(batchRequest(this.nodes, batchOf(this.nodes, operations, false, options)),
         { route, needs: { kind: "read", operations: [], givesUpEarly: true }, onTurn, onHeaders: () => { sent?.silence.stop(); } });
       const call = new Call(this.nodes, "harmless", { session, timeoutMs, signal: end.signal });
       results = await call.run(request, (reply) => resultsOf(reply, operations), 0);

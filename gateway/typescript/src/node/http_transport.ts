@@ -5,11 +5,24 @@ import type { Incoming, Transfer, Transport } from "../transport.js";
 import { closeIdleLike, lookup, MOST_NODES, noteUnanswered } from "./addresses.js";
 
 /** An idle connection closes as soon as one of fetch would: before a proxy or a NAT forgets it. It keeps no process alive. */
-const POOL = { keepAlive: true, timeout: 4000 };
+export const IDLE_CONNECTION_MS = 4000;
+const POOL = { keepAlive: true, timeout: IDLE_CONNECTION_MS };
 /** All clients share these, so a client needs no closing. The global agents belong to the application. */
 const [httpAgent, httpsAgent] = [new http.Agent(POOL), new https.Agent(POOL)];
 /** Beyond this, a slow reader of a watch slows its node down, and does not fill the memory. */
 const MOST_UNREAD_PIECES = 16;
+/** Web application firewalls refuse a request without one. */
+export const USER_AGENT = "distrikv";
+
+export function agentFor(isSecure: boolean, given: http.Agent | undefined): http.Agent {
+  return given ?? (isSecure ? httpsAgent : httpAgent);
+}
+
+export function resetIfPossible(socket: http.Socket | null | undefined): void {
+  try {
+    if (socket?.readyState === "open") socket.resetAndDestroy();
+  } catch { /* Node cannot reset a TLS connection */ }
+}
 
 class HttpTransfer implements Transfer {
   readonly response: Promise<Incoming>;
@@ -41,9 +54,7 @@ class HttpTransfer implements Transfer {
     if (this.#isComplete) return; // the connection may serve another request
     if (!this.#hasHeaders) noteUnanswered(this.request.socket);
     // A node takes a close in a request's first 100 ms for a half-close, and still executes it.
-    try {
-      if (this.request.socket?.readyState === "open") this.request.socket.resetAndDestroy();
-    } catch { /* Node cannot reset a TLS connection */ }
+    resetIfPossible(this.request.socket);
     this.request.destroy();
   }
 
@@ -88,9 +99,9 @@ export function httpTransport(given: http.Agent | undefined): Transport {
     const endpoint = endpoints.get(node) ?? endpointOf(node);
     endpoints.set(node, endpoint);
     const { isSecure, hostname, port, prefix } = endpoint;
-    const agent = given ?? (isSecure ? httpsAgent : httpAgent);
+    const agent = agentFor(isSecure, given);
     const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent, lookup });
-    request.setHeader("User-Agent", "distrikv"); // web application firewalls refuse a request without one
+    request.setHeader("User-Agent", USER_AGENT);
     return new HttpTransfer(request.end(body), agent);
   };
 }

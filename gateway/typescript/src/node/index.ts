@@ -5,6 +5,7 @@ import type { ClientOptions as FetchClientOptions } from "../nodes.js";
 import { checkedOptions } from "../options.js";
 import { GetBatcher } from "./get_batcher.js";
 import { httpTransport } from "./http_transport.js";
+import { streamsOf } from "./stream_pool.js";
 import { WriteBatcher } from "./write_batcher.js";
 
 export * from "../index.js";
@@ -12,6 +13,8 @@ export * from "../index.js";
 export interface ClientOptions extends FetchClientOptions {
   /** An Agent of node:http or node:https, for example to trust a private CA. Give it `keepAlive: true`, and no `maxSockets`. */
   agent?: { destroy(): void } | undefined;
+  /** False sends each call as a plain request, instead of many on one WebSocket. Default: true. */
+  stream?: boolean | undefined;
 }
 
 function sha256(...pieces: Uint8Array[]): string {
@@ -23,10 +26,11 @@ function sha256(...pieces: Uint8Array[]): string {
 /** Uses node:http, and sends concurrent calls in batches. With a `fetch` it does neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
   constructor(options: ClientOptions) {
-    const { agent, ...common } = checkedOptions("client", options, ["agent"]);
+    const { agent, stream, ...common } = checkedOptions("client", options, ["agent", "stream"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
     super(common, common.fetch ? { sha256 } : {
       sha256, transport: httpTransport(agent), reader: (nodes) => new GetBatcher(nodes), writer: (nodes) => new WriteBatcher(nodes),
+      streams: stream === false ? undefined : streamsOf(agent),
     });
   }
 
