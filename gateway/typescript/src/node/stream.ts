@@ -9,7 +9,9 @@ import type { Outgoing } from "../transport.js";
 import { STALL_MS } from "../turns.js";
 import { CarriedCall, type Carrier } from "./carried_call.js";
 import { IDLE_CONNECTION_MS } from "./http_transport.js";
-import { Answer, callValue, CANCEL_BYTES, cancelValue, CLOSE_CODES, MOST_MESSAGE_BYTES, packed, type Reply, unpacked } from "./stream_format.js";
+import {
+  Answer, callValue, CANCEL_BYTES, cancelValue, CLOSE_CODES, idOf, MOST_MESSAGE_BYTES, packed, type Reply, unpacked,
+} from "./stream_format.js";
 import { type SocketEvents, StreamSocket } from "./stream_socket.js";
 
 /** Also the pause after a refused upgrade. */
@@ -169,7 +171,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   }
 
   #deliver(reply: Reply): void {
-    const carried = this.#calls.get(Number(reply[2]));
+    const carried = this.#calls.get(idOf(reply));
     if (!carried) return; // it was cancelled
     try {
       const answer = new Answer(carried.call.batch, reply);

@@ -72,16 +72,23 @@ function conditionOf({ if_match: etag, if_none_match: none, if_value: value }: F
   return [1, integerIn(epoch), integerIn(seq)];
 }
 
+function isLeaseId(text: string): boolean {
+  const [, slot, ttlMs] = /^(0|[1-9]\d*)(?:-(?:0|[1-9]\d{0,19})){2}-([1-9]\d*)$/.exec(text) ?? [];
+  return Number(slot) < 16384 && Number(ttlMs) >= 2000 && Number(ttlMs) <= 86_400_000;
+}
+
 function ttlOf({ ttl, lease }: Fields): unknown {
-  if (lease !== undefined) return ttl === undefined && /^\d+(-\d+){3}$/.test(lease) ? [3, lease, 0] : unusual();
+  if (lease !== undefined) return ttl === undefined && isLeaseId(lease) ? [3, lease, 0] : unusual();
   if (ttl === undefined || ttl === "forever") return FOREVER;
   if (ttl === "keep") return KEEP;
   return parseFloat(ttl) <= LONGEST_TTL_MS ? [2, integer(parseFloat(ttl))] : unusual();
 }
 
-function operationOf(fields: Fields): unknown[] {
+function operationOf(fields: Fields, atomic: boolean): unknown[] {
   const { op, key, prefix, by = 1n, min = LEAST_COUNT, max = MOST_COUNT } = fields;
   const code = CODES[op];
+  // A reserved key could be taken for that of a content type.
+  if ((typeof key === "object" && key[0] === 0xff) || (prefix !== undefined && !atomic)) unusual();
   // A prefix must be bin.
   if (prefix !== undefined) return op === "get" ? [code, Buffer.from(prefix), true] : [code, Buffer.from(prefix), conditionOf(fields), true];
   if (op === "get") return [code, key];
@@ -116,7 +123,7 @@ export function callOf(batch: Batch): StreamCall | undefined {
     const list: unknown[] = [];
     for (const operation of operations) {
       const { op, content_type: type } = operation.fields;
-      list.push(operationOf(operation.fields));
+      list.push(operationOf(operation.fields, atomic));
       if (hasType(operation)) list.push(op === "get" ? [CODES.get, TYPE_KEY] : [CODES.put, TYPE_KEY, type]);
     }
     const modes = [Number(fromReplica), ["committed", "local"].indexOf(ack ?? "committed"), list];
@@ -149,6 +156,8 @@ export function packed(values: unknown[]): Uint8Array {
 export function unpacked(message: Uint8Array): [Header, ...Reply[]] {
   return unpackr.unpackMultiple(message) as [Header, ...Reply[]];
 }
+
+export const idOf = (reply: Reply): number => Number(reply[2]);
 
 /** Text if it is certain to be UTF-8. Otherwise a copy that shares no memory with other data. */
 function dataOf(data: Text): Bytes {
