@@ -17,8 +17,6 @@ export type Outcomes<T extends readonly Operation[]> = { -readonly [I in keyof T
 
 /** A larger value is sent as the body of a PUT. In JSON, the largest ones would exceed the limit of a request. */
 const LARGE_VALUE = 1 << 20;
-/** Of the concurrent gets or writes that share a batch. Larger batches save little CPU time, and take longer to answer. */
-export const MOST_CALLS = 100;
 
 function idempotencyKeyOf(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): string | undefined {
   const given = options.idempotencyKey ?? undefined;
@@ -121,14 +119,13 @@ class Progress {
 }
 
 /** A retry repeats the whole batch, because the idempotency key identifies each operation by its position. */
-async function executeWithRetries(nodes: Nodes, batch: Batch, options: BatchOptions, headStart: HeadStart | undefined,
-  onTurn?: HttpRequest["onTurn"]): Promise<Outcome<unknown>[]> {
+async function executeWithRetries(nodes: Nodes, batch: Batch, options: BatchOptions, headStart: HeadStart | undefined): Promise<Outcome<unknown>[]> {
   const [{ operations }, effect] = [batch, effectOf(batch)];
   const all = operations.map((operation) => new Progress(operation));
   const call = new Call(nodes, effect, options).after(headStart);
   let callError: DistriKVError | undefined;
   try {
-    await call.run(Object.assign(batchRequest(nodes, batch), { onTurn }), (reply) => {
+    await call.run(batchRequest(nodes, batch), (reply) => {
       const results = resultsOf(reply, operations);
       const errors = all.map((progress, index) => progress.take(results[index] as ResultJson));
       const isRepeatable = effect !== "unsafe" || errors.every((error) => error && !(error instanceof UnknownOutcome));
@@ -143,13 +140,12 @@ async function executeWithRetries(nodes: Nodes, batch: Batch, options: BatchOpti
   return all.map((progress) => progress.finish(call.isInDoubt, callError));
 }
 
-export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
-  onTurn?: HttpRequest["onTurn"]): Promise<Outcome<unknown>[]> {
+export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
   if (operations.length === 0) return [];
   const batch = batchOf(nodes, operations, false, options);
   const headStart = headStartOf(nodes, batch, options);
   const prompt = headStart && await headStart.results(options.signal);
-  return prompt ? valuesOf(operations, prompt).map((value) => ({ ok: true, value })) : executeWithRetries(nodes, batch, options, headStart, onTurn);
+  return prompt ? valuesOf(operations, prompt).map((value) => ({ ok: true, value })) : executeWithRetries(nodes, batch, options, headStart);
 }
 
 export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {

@@ -111,7 +111,6 @@ export class Call {
       // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
       if (options.isUrgent) this.#open.way = "plain";
       else if (!this.wait && !request.isStream) await this.#takeTurn(request, timeoutMs, this.#headStart?.sent ?? new Stopwatch());
-      if (this.#turn) request.onTurn?.(this.#turn.started);
       const result = await this.#attempts(request, read, retryMs, timeoutMs);
       if (this.#turn) this.#turns.noteAnswer(this.#turn, this.isRefused);
       return result;

@@ -29,28 +29,16 @@ import { watch, type WatchEvent, type WatchOptions } from "./watch.js";
 
 const KEYS_PER_REQUEST = 1000;
 
-interface Reader {
-  get<T>(operation: Operation<T>, options: ReadOptions): Promise<T>;
-}
-
-interface Writer {
-  write<T>(operation: Operation<T>, options: WriteOptions): Promise<T>;
-}
-
 /** What the client for Node replaces. */
 interface Runtime {
   transport?: Transport | undefined;
   streams?: Streams | undefined;
-  reader?: (nodes: Nodes) => Reader;
-  writer?: (nodes: Nodes) => Writer;
   sha256?: Sha256;
 }
 
 /** Any number of concurrent calls can share a client. They have no defined order. */
 export class Client {
   readonly #nodes: Nodes;
-  readonly #reader: Reader;
-  readonly #writer: Writer;
   readonly #adds: Adds;
   readonly #hasOwnConnections: boolean;
 
@@ -59,8 +47,6 @@ export class Client {
   constructor(options: ClientOptions, runtime: Runtime); // eslint-disable-line @typescript-eslint/unified-signatures
   constructor(options: ClientOptions, runtime: Runtime = {}) {
     this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport, runtime.sha256, runtime.streams);
-    this.#reader = runtime.reader?.(this.#nodes) ?? { get: (operation, given) => executeOne(this.#nodes, operation, given) };
-    this.#writer = runtime.writer?.(this.#nodes) ?? { write: (operation, given) => executeOne(this.#nodes, operation, given) };
     // Outside of Node, a server's requests may be unable to share a fetch.
     const defer = runtime.transport ? afterThisTurn : afterThisTask;
     this.#adds = new Adds(this.#nodes, this.#nodes.hasOneRoute && !options.fetch ? defer : undefined);
@@ -69,12 +55,12 @@ export class Client {
 
   /** The value as text, or undefined for a missing key. Throws TypeError if it is not UTF-8. */
   async get(key: Bytes, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
-    const value = await this.#reader.get(valueGet(key), checkedOptions("read", options));
+    const value = await executeOne(this.#nodes, valueGet(key), checkedOptions("read", options));
     return value && toText("value", value);
   }
 
   async getEntry(key: Bytes, options: ReadOptions = NO_OPTIONS): Promise<Entry | undefined> {
-    return this.#reader.get(op.get(key), checkedOptions("read", options));
+    return executeOne(this.#nodes, op.get(key), checkedOptions("read", options));
   }
 
   /** Any number of keys, not atomically. The timeout applies to each request. */
@@ -97,22 +83,22 @@ export class Client {
   }
 
   async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = NO_OPTIONS): Promise<PutResult> {
-    return await this.#writer.write(op.put(key, value, operationOptions("put", options)), options);
+    return await executeOne(this.#nodes, op.put(key, value, operationOptions("put", options)), options);
   }
 
   /** Returns false for a missing key. */
   async delete(key: Bytes, options: Conditional & WriteOptions = NO_OPTIONS): Promise<boolean> {
-    return await this.#writer.write(op.delete(key, operationOptions("delete", options)), options);
+    return await executeOne(this.#nodes, op.delete(key, operationOptions("delete", options)), options);
   }
 
   /** A missing key counts as 0. The sum is stored as decimal text. */
   async increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions & WriteOptions = NO_OPTIONS): Promise<IncrementResult> {
-    return await this.#writer.write(op.increment(key, by, operationOptions("increment", options)), options);
+    return await executeOne(this.#nodes, op.increment(key, by, operationOptions("increment", options)), options);
   }
 
   /** Sets the key's TTL or lease. Returns its new version, or undefined for a missing key. */
   async touch(key: Bytes, options: TouchOptions & WriteOptions): Promise<Version | undefined> {
-    return await this.#writer.write(op.touch(key, operationOptions("touch", options)), options);
+    return await executeOne(this.#nodes, op.touch(key, operationOptions("touch", options)), options);
   }
 
   /** The operations succeed or fail independently. Each failure is returned, not thrown. */

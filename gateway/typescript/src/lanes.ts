@@ -16,8 +16,6 @@ const UNUSED_MS = 15_000;
 export interface Needs {
   readonly kind: "read" | "replica read" | "write";
   readonly operations: readonly { readonly fields: Fields }[];
-  /** The request is closed after a brief silence, so its duration cannot be compared with that of a success. */
-  readonly givesUpEarly?: boolean;
 }
 
 interface Lane {
@@ -58,7 +56,7 @@ export class Lanes {
   /** The call's lane, if that is limited. */
   find(needs: Needs): Lane | undefined {
     for (const [name, { used, share }] of this.#limited) if (used.elapsedMs > UNUSED_MS && !share.hasWaiters) this.#lift(name);
-    const lane = this.#limited.size > 0 ? this.#limited.get(this.nameOf(needs)) : undefined;
+    const lane = this.#limited.size > 0 ? this.#limited.get(this.#nameOf(needs)) : undefined;
     if (lane?.hasShards) lane.used = new Stopwatch();
     else if (!lane?.closed.has(fingerprintOf(needs))) return undefined;
     return lane.onlyKey === undefined || lane.onlyKey === firstKey(needs) ? lane : undefined;
@@ -66,8 +64,8 @@ export class Lanes {
 
   /** Limits the lane of a call that is late while others wait, or of a closed write. Only the latter needs no known shards. */
   async limit(needs: Needs, route: Route, cause: "late" | "closed"): Promise<void> {
-    await this.learnShards(route);
-    const [name, key, used] = [this.nameOf(needs), firstKey(needs), new Stopwatch()];
+    await this.#learnShards(route);
+    const [name, key, used] = [this.#nameOf(needs), firstKey(needs), new Stopwatch()];
     const lane = this.#limited.get(name) ??
       { share: new Queue(this.shareSize), hasShards: name !== needs.kind, closed: new Set<number>(), onlyKey: key };
     if (!lane.hasShards && cause === "closed") lane.closed.add(fingerprintOf(needs));
@@ -75,7 +73,7 @@ export class Lanes {
   }
 
   noteSuccess(needs: Needs): void {
-    if (this.#limited.size > 0) this.#lift(this.nameOf(needs));
+    if (this.#limited.size > 0) this.#lift(this.#nameOf(needs));
   }
 
   #lift(name: string): void {
@@ -84,13 +82,13 @@ export class Lanes {
   }
 
   /** Only the kind, if a shard is unknown. */
-  nameOf(needs: Needs): string {
+  #nameOf(needs: Needs): string {
     const shards = slotsOf(needs).map((slot) => this.#shards.find(({ slots }) => slots.some(([first, last]) => first <= slot && slot <= last))?.name);
     return shards.includes(undefined) ? needs.kind : [needs.kind, ...new Set(shards.sort())].join();
   }
 
   /** Never rejects. */
-  learnShards(route: Route): Promise<void> {
+  #learnShards(route: Route): Promise<void> {
     if (this.#reading && this.#reading.since.elapsedMs < this.#reading.validMs) return this.#reading.done;
     const read = async (): Promise<void> => {
       const { shards } = (await this.readTopology(route)) as { shards: { name: string; slots: [number, number][] }[] };

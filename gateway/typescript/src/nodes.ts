@@ -7,7 +7,6 @@ import { Dispatch } from "./dispatch.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import { HeadStart } from "./head_start.js";
 import type { Needs } from "./lanes.js";
-import type { Layout } from "./primaries.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { type Sha256, sha256 } from "./sha256.js";
@@ -53,8 +52,6 @@ export interface HttpRequest {
   needs?: Needs | undefined;
   /** The same request for the stream, if that can carry it. */
   streamCall?: StreamCall | undefined;
-  /** Of a request that several callers share. */
-  route?: Route | undefined;
   /** The body of a success is left unread. */
   isStream?: boolean;
   /** It keeps or ends a lease or lock, or ends a wait, so it never waits for other calls. */
@@ -65,10 +62,6 @@ export interface HttpRequest {
   slot?: number;
   /** Of a request without operations that the primary of this slot serves. */
   homeSlot?: number | undefined;
-  /** Called before the first attempt, with the start of the timeout. */
-  onTurn?: ((started: Stopwatch) => void) | undefined;
-  /** Called when the response begins to arrive. */
-  onHeaders?: () => void;
 }
 
 export class Reply {
@@ -212,7 +205,7 @@ export class Nodes {
     this.exactlyOnce = options.exactlyOnce ?? true;
     const mayYield = options.yieldStalledCalls ?? options.maxConnections === undefined;
     const turnsOf = (scale: number): Turns =>
-      new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.topology(route), scale);
+      new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.#topology(route), scale);
     [this.turns, this.streamTurns] = [turnsOf(1), turnsOf(STREAM_CALLS_PER_TURN)];
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
@@ -257,10 +250,6 @@ export class Nodes {
     return this.#hasAnswer || this.#dispatch.check.hasAnswer;
   }
 
-  get layout(): Layout {
-    return this.#dispatch.primaries.layout;
-  }
-
   /**
    * Whether a wait or a lock goes on after a call has failed. If it does before the first answer, a warning says so once.
    * A wrong address looks like an outage. So a timeout that the caller has set limits the time until the first answer ever.
@@ -274,7 +263,7 @@ export class Nodes {
   }
 
   /** REQUIRES: it runs in the async context of the caller whose request will take the route. */
-  async route(signal: AbortSignal | undefined): Promise<Route> {
+  async #route(signal: AbortSignal | undefined): Promise<Route> {
     const { token } = this.#options;
     return { urls: this.#urls(), token: typeof token === "function" ? await unlessAborted(token(), signal) : token };
   }
@@ -287,7 +276,7 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, leftMs: number,
     signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
-    const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
+    const { urls, token } = (attempts.route = await this.#route(signal));
     const node = this.#rotation.choose(urls, attempts, this.#preferred(urls, request));
     if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
     attempts.node = undefined;
@@ -321,7 +310,7 @@ export class Nodes {
   }
 
   /** Asks several nodes at once, because one of them may be the cause of the trouble. */
-  async topology({ urls, token }: Route): Promise<unknown> {
+  async #topology({ urls, token }: Route): Promise<unknown> {
     const end = new AbortController();
     const nodes = urls.filter((node) => this.#dispatch.sources !== "none" && !this.isDown(node)).slice(0, TOPOLOGY_SOURCES);
     const first = Promise.any(nodes.map(async (node) => jsonIn((await this.#get(node, "/v1/topology", end.signal, token)).body)));
@@ -361,7 +350,6 @@ export class Nodes {
       const [answered, response] = await answer;
       late?.stop();
       node = answered.node;
-      request.onHeaders?.();
       const reply = new Reply(answered, response, request.isStream && isSuccess(response.status) ? [] : await readBody(response, silence));
       signal?.throwIfAborted();
       if (answered === attempt) this.#rotation.restore(node);

@@ -91,8 +91,6 @@ export interface Operation<T = unknown> {
   readonly fields: Readonly<Fields>;
   /** Takes a success or a missing key. */
   readonly read: (json: ResultJson) => T;
-  /** @internal Its operationJson(), if that is known. */
-  readonly json?: string;
   /** @internal Of a get that reads neither the content type nor the lease. */
   readonly needsOnlyValue?: boolean;
   /** @internal Of op.addJob(). Each call chooses the key, and jobs/batch.ts completes the operation. */
@@ -214,9 +212,7 @@ export function isWrite({ fields }: Pick<Operation, "fields">): boolean {
 }
 
 /** JSON.stringify() cannot write a bigint as a number. */
-export function operationJson(operation: Operation): string {
-  const { fields, json } = operation;
-  if (json !== undefined) return json;
+export function operationJson({ fields }: Operation): string {
   let members = "";
   for (const name of Object.keys(fields) as (keyof Fields)[]) {
     const value = fields[name];

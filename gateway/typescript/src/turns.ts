@@ -22,9 +22,7 @@ const LANE_SHARE = 0.25;
 /** An attempt that fails after this time has stalled. */
 export const STALL_MS = 100;
 /** After a stall, more are expected for this long. */
-export const STALLS_EXPECTED_MS = 5000;
-/** The same for reads alone. It is shorter, because gets are not batched meanwhile, and so need more processor time. */
-const READ_STALLS_EXPECTED_MS = 2000;
+const STALLS_EXPECTED_MS = 5000;
 /** A call keeps its turn through so many prompt refusals, because its retry must not queue behind those of a dead shard. */
 const PROMPT_RETRIES = 2;
 /** After a retry of this length, the next call gets the turn, because its shard may be back. */
@@ -57,7 +55,6 @@ export class Turns {
   #freeParking: number;
   #isParking = false;
   #lastStall: Stopwatch | undefined;
-  #lastReadStall: Stopwatch | undefined;
   /** The slowest of the recent successes. More requests would not help a cluster that is only slow. */
   #slowest = { ms: 0, since: new Stopwatch() };
   #closes = { count: 0, since: new Stopwatch() };
@@ -70,10 +67,6 @@ export class Turns {
     this.lanes = new Lanes(Math.ceil(LANE_SHARE * scale * count), readTopology);
     this.#yields = mayYield && !hasRequestLimit();
     this.#freeParking = this.#yields ? PARKED_PER_TURN * scale * count : 0;
-  }
-
-  get expectsReadStalls(): boolean {
-    return (this.#lastReadStall?.elapsedMs ?? Infinity) < READ_STALLS_EXPECTED_MS;
   }
 
   /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() even if it throws. */
@@ -116,9 +109,6 @@ export class Turns {
   /** Returns whether the call must join the retries. It need not if its node is down: another one will serve it, or none any call. */
   noteFailure(turn: Turn, { elapsedMs }: Stopwatch, isNodeDown: boolean): boolean {
     if (elapsedMs >= STALL_MS) this.#lastStall = new Stopwatch();
-    // If successes take as long, the program or the cluster is only busy.
-    const isUnusual = elapsedMs >= 2 * this.#slowestMs || turn.needs.givesUpEarly;
-    if (elapsedMs >= STALL_MS && isUnusual && turn.needs.kind !== "write") this.#lastReadStall = this.#lastStall;
     if (!this.#yields || isNodeDown) return false;
     if (turn.state === "retrying") return this.#retries.hasWaiters && elapsedMs >= LONG_RETRY_MS;
     return elapsedMs >= STALL_MS || ++turn.refusals > PROMPT_RETRIES;

@@ -1,6 +1,8 @@
 // The cluster that run.py has started, and what the tests share.
+import { execFile } from "node:child_process";
 import { ClientRequest } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 export const entryPoint = process.env.ENTRY_POINT ?? "distrikv";
 export const kv = await import(entryPoint);
@@ -43,12 +45,18 @@ export function startWorker(t, queue, handler, options) {
   return { errors, stop };
 }
 
-/** Collects the batches that Node's client sends until the test ends. Each is the keys of its operations. */
-export function sentBatches(t) {
+/** Collects the batches that Node's client sends as plain requests until the test ends. Each is the keys of its operations. */
+export function plainBatches(t) {
   const [batches, { end }] = [[], ClientRequest.prototype];
   t.mock.method(ClientRequest.prototype, "end", function (body) {
     if (this.path === "/v1/batch") batches.push(JSON.parse(body).operations.map(({ key }) => key));
     return end.call(this, body);
   });
   return batches;
+}
+
+/** Resolves to the output once the program has ended by itself. */
+export async function outputOf(program) {
+  const source = `import { Client } from "${entryPoint}"; ${program}`;
+  return (await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", source], { timeout: 60_000 })).stdout;
 }

@@ -25,5 +25,5 @@ export async function mockNode(t, handle = echo, host = "127.0.0.1", port = 0) {
   });
   await once(server.listen(port, host), "listening");
   t.after(() => server.close().closeAllConnections());
-  return Object.assign(node, { url: `http://${host}:${server.address().port}` });
+  return Object.assign(node, { server, url: `http://${host}:${server.address().port}` });
 }

@@ -107,7 +107,7 @@ class Package(SystemTest):
         self.assertNotIn("scripts", json.loads((self.folder / "package/package.json").read_text()))
         self.output("sh", "-ec", "cd package; git init; git add .; git -c user.name=test -c user.email=test@example.org commit -m package")
         for project, source in ("from-unpacked", "./package"), ("from-git", f"git+file://{self.folder}/package"):
-            self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", project, source)
+            self.output("npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--prefix", project, source)
             self.assertEqual(self.output("node", "--print", f"typeof require('./{project}/node_modules/distrikv').Client"), "function\n")
 
     def test_the_client_with_fetch(self) -> None:
@@ -119,12 +119,15 @@ class Package(SystemTest):
         for file in "client.test.js", "node.test.js", "writes.test.js":
             self.run_tests(file, "distrikv", cluster)
 
-    def test_batches_of_writes_beside_failing_nodes(self) -> None:
+    def test_the_stream_with_a_mock(self) -> None:
+        self.run_tests("stream.test.js", "distrikv", self.shared)
+
+    def test_concurrent_writes_beside_failing_nodes(self) -> None:
         cluster = self.cluster({"s1": ["a", "b"], "s2": ["d"]})
         cluster.wait_healthy()
         self.output("env", f"DISTRIKV={cluster.programs}/distrikv", "node", "write_faults.test.js", cluster=cluster)
 
-    def test_batches_of_writes_keep_each_users_rights(self) -> None:
+    def test_concurrent_writes_keep_each_users_rights(self) -> None:
         self.run_as_users("writes_secure.test.js", {"ada": "--write=ada/", "bob": "--write=bob/"}, ["distrikv"])
 
     def test_the_plain_import_uses_fetch_except_in_node(self) -> None:
@@ -153,11 +156,16 @@ class Package(SystemTest):
         cluster.wait_healthy()
         self.run_tests("express.test.js", "distrikv", cluster)
 
-    def test_other_users_need_no_express(self) -> None:
+    def test_other_users_need_no_express_and_fetch_needs_no_library(self) -> None:
         project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", project, *self.folder.glob("distrikv-*.tgz"))
-        self.assertEqual([path.name for path in project.glob("node_modules/[!.]*")], ["distrikv"])
-        self.assertEqual(self.output("env", "--chdir", project, "node", "--print", "typeof require('distrikv/node').Client"), "function\n")
+        self.output("npm", "install", "--prefer-offline", "--omit=optional", "--no-audit", "--no-fund", "--prefix", project,
+                    *self.folder.glob("distrikv-*.tgz"))
+        self.assertCountEqual([path.name for path in project.glob("node_modules/[!.@]*")], ["distrikv", "msgpackr", "ws"])
+        get = f"new (require('distrikv').Client)({{ nodes: 'http://{self.shared.hosts['a']}:8080' }}).get('none').then(console.log)"
+        self.assertEqual(self.output("env", "--chdir", project, "node", "--eval", get), "undefined\n")
+        for library in "msgpackr", "ws":
+            shutil.rmtree(project / "node_modules" / library)
+        self.assertEqual(self.output("env", "--chdir", project, "node", "--eval", get.replace("'distrikv'", "'distrikv/fetch'")), "undefined\n")
 
     def run_tests(self, file: str, entry_point: str, cluster: Cluster) -> None:
         self.output("env", f"ENTRY_POINT={entry_point}", "node", file, cluster=cluster)

@@ -8,16 +8,10 @@ import { test } from "node:test";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
-import { connect, entryPoint, eventually, kv, skipTime, urls } from "./cluster.js";
+import { connect, entryPoint, eventually, kv, outputOf, skipTime, urls } from "./cluster.js";
 import { echo, found, ignore, mockNode } from "./mock_node.js";
 
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-
-/** Resolves to the output once the program has ended by itself. */
-async function outputOf(program) {
-  const source = `import { Client } from "${entryPoint}"; ${program}`;
-  return (await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", source], { timeout: 60_000 })).stdout;
-}
 
 test("a silent node delays one call, and is used again after any answer to a probe", async (t) => {
   const [silent, sound] = [await mockNode(t, ignore), await mockNode(t)];
@@ -230,9 +224,9 @@ test("a real node's topology tells its cluster from one with other folders", asy
   twin.describe = reports({ ...topology, keeper_folders: topology.keeper_folders.map((folder) => ({ ...folder, id: `${folder.id}0` })) });
   let known = urls;
   const client = connect({ nodes: () => known });
-  await client.put(`twin/${entryPoint}`, "v");
+  await client.put(`twin/${entryPoint}/k`, "v");
   known = [twin.url, ...urls];
-  await eventually(async () => (assert.equal(await client.get(`twin/${entryPoint}`), "v"), twin.checks > 0));
+  await eventually(async () => (assert.equal(await client.count(`twin/${entryPoint}/k`), 1), twin.checks > 0));
   assert.deepEqual(twin.calls, []);
 });
 

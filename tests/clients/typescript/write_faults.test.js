@@ -1,10 +1,10 @@
-// Batches of increments beside failing nodes. The shard s1 is on a and b, and s2 only on d. Each test continues with the last one's cluster.
+// Concurrent increments on streams, beside failing nodes. The shard s1 is on a and b, and s2 only on d. Each test continues with the last one's cluster.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { slotOf } from "./node_modules/distrikv/dist/slots.js";
-import { connect, eventually, nodes, sentBatches, urls } from "./cluster.js";
+import { connect, eventually, nodes, urls } from "./cluster.js";
 
 const client = connect({ nodes: urls.slice(0, 3) });
 const signal = (node, name) => process.kill(nodes["abcd".indexOf(node)].pid, name);
@@ -18,9 +18,8 @@ async function keysOf(t, name) {
   return keysFor(t).filter((key) => slots.some(([first, last]) => first <= slotOf(key) && slotOf(key) <= last));
 }
 
-/** Increments each key again and again, from before `fault` until after it. The fault begins while a batch is open. */
+/** Increments each key again and again, from before `fault` until after it. The fault begins while calls are open. */
 async function countThrough(t, fault) {
-  const batches = sentBatches(t);
   let [isOver, ending] = [false];
   await Promise.all(keysFor(t).map(async (key) => {
     for (let count = 1n, left = 3; left > 0; count++, left -= isOver) {
@@ -30,19 +29,17 @@ async function countThrough(t, fault) {
     }
   }));
   await ending;
-  assert.ok(batches.some((keys) => keys.length > 1));
 }
 
 /** Starts increments of s2, in the same turns as some of s1. Returns once the latter have succeeded. */
 async function writeBeside(t, writer = client) {
-  const [sound, stalled, batches] = [await keysOf(t, "s1"), await keysOf(t, "s2"), sentBatches(t)];
+  const [sound, stalled] = [await keysOf(t, "s1"), await keysOf(t, "s2")];
   const pending = [];
   await writer.get(sound[0]);
   for (let count = 1n; count <= 5n; count++) {
     pending.push(...stalled.map((key) => writer.increment(key).catch((error) => error)));
     for (const { value } of await Promise.all(sound.map((key) => writer.increment(key)))) assert.equal(value, count);
   }
-  for (const keys of [sound, stalled]) assert.ok(batches.some((batch) => batch.join() === keys.join()));
   return { stalled, ended: Promise.all(pending) };
 }
 

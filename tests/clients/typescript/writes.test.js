@@ -1,44 +1,65 @@
-// Node's batches of concurrent writes. write_faults.test.js has them beside failing nodes.
+// Node's calls on the stream of real nodes. stream.test.js has a mock's faults, and write_faults.test.js failing nodes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connect, eventually, kv, sentBatches, skipTime } from "./cluster.js";
-import { echo, found, ignore, mockNode } from "./mock_node.js";
+import { connect, eventually, kv, nodes, plainBatches, urls } from "./cluster.js";
 
-const SHARDS = [{ name: "low", slots: [[0, 8191]] }, { name: "high", slots: [[8192, 16383]] }]; // {a} is low, and {c} high
-const putAll = (client, keys, options) => Promise.all(keys.map((key) => client.put(key, "v", options)));
-const shown = ({ value, reason }) => (reason ? `${reason.name} ${reason.code} ${reason.message.replace(/\d+-\d+/, "")} ${reason.operation}` : value.created ?? value.value ?? value);
-const failed = (status, code) => ({ status, error: { code, message: code } });
-const sent = (node) => node.calls.splice(0).map(({ keys }) => keys.join("")).sort();
+const { op } = kv;
 
-/** A mock, and a client that has made its first call. */
-async function withShards(t, options) {
-  const node = await mockNode(t);
-  node.describe = (response) => response.end(JSON.stringify({ id: "1", version: 1, shards: SHARDS }));
-  const client = connect({ nodes: node.url, ...options });
-  await client.get("first");
-  node.calls.length = 0;
-  return [node, client];
+/** Versions, leases, tags and the time left differ between two runs. */
+function shown({ value, reason }) {
+  const plain = (_, one) => (one instanceof Error ? { ...one, message: one.message } : typeof one === "bigint" ? `${one}n` : one);
+  return JSON.stringify(reason ?? value ?? null, plain).replace(/\d+(-\d+)+/g, "V").replace(/"ttlMs":\d+/g, "TTL").replace(/\{w\}(on|no)/g, "");
 }
 
-test("each write of a batch has the result or error that it has alone", async (t) => {
-  const [client, batches] = [connect(), sentBatches(t)];
-  const writes = (tag) => [
-    () => client.put(`${tag}new`, Uint8Array.of(255)), () => client.put(`${tag}old`, "v"), () => client.increment(`${tag}count`, 2n ** 60n),
-    () => client.put(`${tag}text`, "v", { condition: kv.ifMissing() }), () => client.increment(`${tag}text`), () => client.delete(`${tag}gone`),
-    () => client.delete(`${tag}none`), () => client.increment(`${tag}low`, 2, { max: 1 }), () => client.put(tag + "k".repeat(2000), "v"),
-    () => client.put("", "v"), () => client.put(`${tag}leased`, "v", { lease: "nonsense" }), () => client.put(`${tag}ttl`, "v", { ttlMs: 1e20 }),
-  ];
-  for (const count of [8, 12]) { // the node refuses the second batch as a whole
-    const [one, all] = [`{w}one${count}/`, `{w}all${count}/`];
-    for (const tag of [one, all]) for (const name of ["old", "text", "gone"]) await client.put(tag + name, "text");
-    const alone = [];
-    for (const write of writes(one).slice(0, count)) alone.push(...await Promise.allSettled([write()]));
-    batches.length = 0;
-    const together = await Promise.allSettled(writes(all).slice(0, count).map((write) => write()));
-    assert.deepEqual(together.map(shown), alone.map(shown));
-    assert.equal(together[3].reason.version, (await client.getEntry(`${all}text`)).version);
-    assert.ok(batches.some((keys) => keys.length >= 8));
+/** Calls that the stream carries, in their order. */
+const usualCalls = (client, at, lease) => [
+  () => client.put(`${at}bytes`, Uint8Array.of(255, 0), { contentType: "image/png", ttlMs: 2 ** 33 }), () => client.getEntry(`${at}bytes`),
+  () => client.get(`${at}bytes`), () => client.put(`${at}text`, "\ufeffé\ufffd"), () => client.get(`${at}text`), () => client.get(`${at}none`),
+  () => client.put(`${at}text`, "", { ttlMs: "keep", condition: kv.ifValue("\ufeffé\ufffd") }), () => client.getEntry(`${at}text`, { fromReplica: false }),
+  () => client.put(`${at}text`, "v", { condition: kv.ifMissing() }), () => client.put(`${at}none`, "v", { condition: kv.ifExists() }),
+  () => client.delete(`${at}text`, { condition: kv.ifVersion("1-18446744073709551615") }), () => client.increment(`${at}text`),
+  () => client.increment(`${at}count`, -(2n ** 63n), { ttlMs: 60_000 }), () => client.increment(`${at}count`, -1), () => client.getEntry(`${at}count`),
+  () => client.increment(`${at}low`, 2, { min: -5, max: 1 }), () => client.delete(`${at}none`), () => client.touch(`${at}none`, { ttlMs: 1 }),
+  () => client.touch(`${at}bytes`, { ttlMs: Infinity }), () => client.put(`${at}leased`, "v", { lease }),
+  async () => (await client.getEntry(`${at}leased`)).lease === lease.id, () => client.put(`${at}ended`, "v", { lease: "7-1-1-5000" }),
+  () => client.put(`${at}once`, "1", { idempotencyKey: at }), () => client.put(`${at}once`, "2", { idempotencyKey: at }),
+  () => client.getMany([`${at}bytes`, `${at}none`, `${at}leased`]), () => client.execute([op.increment(`${at}text`), op.delete(`${at}once`)]),
+  () => client.executeAtomically([op.getPrefix(at), op.get(`${at}bytes`)]),
+  () => client.executeAtomically([op.put(`${at}new`, "v"), op.check(`${at}text`, kv.ifMissing())]),
+  () => client.transact(async (txn) => txn.put(`${at}size`, String((await txn.scan(at)).length))),
+  async () => ((session) => client.put(`${at}seen`, "v", { session }).then(() => client.get(`${at}seen`, { session, fromReplica: true })))(new kv.Session()),
+];
+
+const unusualCalls = (client, at) => [
+  () => client.put(at + "k".repeat(2000), "v"), () => client.put("", "v"), () => client.get(""), () => client.put(at, "v", { lease: "nonsense" }),
+  ...[1e21, 200 * 365 * 86_400_000, 60 * 365 * 86_400_000].map((ttlMs) => () => client.put(at, "v", { ttlMs })),
+  ...["", "no type"].map((contentType) => () => client.put(at, "v", { contentType })), () => client.increment(at, 2n ** 63n),
+  ...["", "k".repeat(256)].map((idempotencyKey) => () => client.put(at, "v", { idempotencyKey })), () => client.increment(at, 1, { min: 2, max: 1 }),
+  () => client.delete(at, { condition: kv.ifMissing() }), () => client.touch(at, { ttlMs: "keep" }), () => client.execute([op.getPrefix(at)]),
+  () => client.put(at, "v", { lease: "7-1-1-1" }), () => client.put(at, "v", { lease: "7-1-1-5000", ttlMs: 1000 }),
+  () => client.put(Buffer.from("\xff\xffdkv\xfftype", "latin1"), "v"),
+  () => client.execute([op.put(`${at}pair`, "v"), op.put(Buffer.from("\xff\xffdkv\xfftype", "latin1"), "a/b")]),
+  () => client.delete(at, { condition: kv.ifVersion("0-0") }), () => client.delete(at, { condition: kv.ifVersion("1-18446744073709551616") }),
+  () => client.put(at, "v".repeat(70_000)), async () => (await client.get(at)).length, () => client.execute([op.delete(at), op.get(at)]),
+];
+
+test("each call has the result or error that it has as a plain request", async (t) => {
+  const [streaming, other] = [connect({ nodes: urls[0] }), connect({ stream: false })];
+  const [plain, lease] = [plainBatches(t), await other.lease(60_000)];
+  t.after(() => lease.revoke());
+  async function outcomesOf(calls) {
+    const all = [];
+    for (const call of calls) all.push(...(await Promise.allSettled([call()])).map(shown));
+    return all;
   }
+  const usual = await outcomesOf(usualCalls(streaming, "{w}on/", lease));
+  assert.deepEqual(plain, []);
+  assert.deepEqual(usual, await outcomesOf(usualCalls(other, "{w}no/", lease)));
+  assert.deepEqual(await outcomesOf(unusualCalls(streaming, "{w}on!")), await outcomesOf(unusualCalls(other, "{w}no!")));
+});
+
+test("a write that is repeated as a plain request counts once", async () => {
+  for (const stream of [true, false]) assert.equal((await connect({ stream }).increment("writes/once", 1, { idempotencyKey: "order 17" })).value, 1n);
 });
 
 test("concurrent increments of one key each count once, and precede a later write", async () => {
@@ -47,62 +68,6 @@ test("concurrent increments of one key each count once, and precede a later writ
   const sums = await Promise.all(Array.from({ length: 250 }, () => client.increment("writes/count")));
   assert.equal(new Set(sums.map(({ value }) => value)).size, 250);
   assert.equal((await client.increment("writes/count")).value, 251n);
-});
-
-test("a batch has one shard, at most 100 writes, and a small body", async (t) => {
-  const [node, client] = await withShards(t);
-  await putAll(client, ["{a}1", "{c}1", "{a}2", "{c}2"]);
-  assert.deepEqual(sent(node), ["{a}1{a}2", "{c}1{c}2"]);
-  const sizes = async (values) => {
-    await Promise.all(values.map((value) => client.put("{a}", value)));
-    return node.calls.splice(0).map(({ keys }) => keys.length).sort();
-  };
-  assert.deepEqual(await sizes(Array(230).fill("v")), [100, 100, 30]);
-  assert.deepEqual(await sizes(["v", "v".repeat(100_000), "v"]), [1, 2]);
-  assert.deepEqual(await sizes(Array(4).fill("\0".repeat(5000))), [2, 2]);
-});
-
-test("writes with options of their own, or of a client that cannot share them, go alone", async (t) => {
-  const own = [{ signal: new AbortController().signal }, { timeoutMs: 50_000 }, { idempotencyKey: "k" }, { session: new kv.Session() }, { lease: "7-1-1-5000" }];
-  for (const [ofClient, ofCall] of [...own.map((options) => [{}, options]), [{ exactlyOnce: false }], [{ checkCluster: false }], [{ fetch }]]) {
-    const [node, client] = await withShards(t, ofClient);
-    await putAll(client, ["{a}1", "{a}2"], ofCall);
-    assert.deepEqual(sent(node), ["{a}1", "{a}2"]);
-  }
-});
-
-test("a batch is resent unchanged, and no write returns before its last attempt", async (t) => {
-  const [node, client] = await withShards(t);
-  node.handle = ({ response }) => node.calls.length === 1 && response.end(JSON.stringify({ results: [found(""), failed(503, "unavailable")] }));
-  let hasReturned = false;
-  const puts = Promise.all([client.put("{a}1", "v").then(() => (hasReturned = true)), client.put("{a}2", "v")]);
-  await eventually(() => node.calls.length === 2);
-  const [first, second] = node.calls.map(({ request, body }) => [request.headers["idempotency-key"], body]);
-  assert.deepEqual([second, hasReturned], [first, false]);
-  assert.match(first[0], /^fixed-order:/);
-  echo(node.calls[1]);
-  await puts;
-});
-
-test("a refused batch's writes go singly, unless an attempt can have run", async (t) => {
-  const [node, client] = await withShards(t);
-  const refuseBatches = (call) => (call.keys.length > 1 ? call.response.writeHead(413).end() : echo(call));
-  node.handle = refuseBatches;
-  await putAll(client, ["{a}1", "{a}2"]);
-  assert.deepEqual(sent(node), ["{a}1", "{a}1{a}2", "{a}2"]);
-
-  node.handle = (call) => (node.calls.length === 1 ? call.response.writeHead(502).end() : refuseBatches(call));
-  const [one, other] = await Promise.all(["{a}1", "{a}2"].map((key) => client.put(key, "v").then(assert.fail, (error) => error)));
-  assert.ok(one instanceof kv.UnknownOutcome && other instanceof kv.UnknownOutcome && one !== other);
-  assert.ok(one.cause instanceof kv.TooLarge);
-  assert.deepEqual(sent(node), ["{a}1{a}2", "{a}1{a}2"]);
-});
-
-test("batched writes time out with an unknown outcome", async (t) => {
-  const [node, client] = await withShards(t, { timeoutMs: 2000 });
-  node.handle = ignore;
-  await Promise.all(["{a}1", "{a}2"].map((key) => assert.rejects(client.put(key, "v"), kv.UnknownOutcome)));
-  assert.deepEqual(new Set(sent(node)), new Set(["{a}1{a}2"]));
 });
 
 test("an option of the wrong type fails only its own call", async () => {
@@ -116,17 +81,19 @@ test("an option of the wrong type fails only its own call", async () => {
   for (const options of [{ lease: 5 }, { condition: { if_match: null } }]) await Promise.all([calls[0]({}), assert.rejects(calls[0](options), TypeError)]);
 });
 
-test("a key that has failed in a batch, as a locked one does, goes alone until it succeeds", async (t) => {
-  const [node, client] = await withShards(t, { timeoutMs: 2000 });
-  const [all, locked] = [["{a}1", "{a}2", "{a}3"], new Set(["{a}1"])];
-  node.handle = ({ keys, response }) => response.end(JSON.stringify({ results: keys.map((key) => (locked.has(key) ? failed(503, "unavailable") : found(""))) }));
-  await assert.rejects(putAll(client, all), kv.Unavailable);
-  node.calls.length = 0;
-  const stalled = client.put("{a}1", "v");
-  await putAll(client, all.slice(1));
-  locked.clear();
-  await stalled;
-  assert.deepEqual(new Set(sent(node)), new Set(["{a}1", "{a}2{a}3"]));
-  await putAll(client, all);
-  assert.deepEqual(sent(node), [all.join("")]);
+test("writes that were aborted or timed out at a frozen node replace no later ones", async (t) => {
+  const { nodes: all, shards } = await (await fetch(`${urls[0]}/v1/topology`)).json();
+  const { slotOf } = await import("./node_modules/distrikv/dist/slots.js");
+  const { primary } = shards.find(({ slots }) => slots.some(([first, last]) => first <= slotOf("late") && slotOf("late") <= last));
+  const frozen = nodes.find(({ url }) => !url.endsWith(all.find(({ name }) => name === primary).http));
+  const [impatient, other] = [connect({ nodes: frozen.url }), connect({ nodes: urls.filter((url) => url !== frozen.url) })];
+  const keys = Array.from({ length: 20 }, (_, number) => `{late}${number}`);
+  await impatient.get("late");
+  process.kill(frozen.pid, "SIGSTOP");
+  t.after(() => process.kill(frozen.pid, "SIGCONT"));
+  await Promise.all(keys.map((key, at) => assert.rejects(impatient.put(key, "old", at % 2 ? { timeoutMs: 900 } : { signal: AbortSignal.timeout(50) }))));
+  await Promise.all(keys.map((key) => other.put(key, "new")));
+  process.kill(frozen.pid, "SIGCONT");
+  await eventually(() => impatient.put("{late}", "v").catch(() => false));
+  assert.deepEqual((await other.getMany(keys)).map(({ value }) => value), keys.map(() => "new"));
 });

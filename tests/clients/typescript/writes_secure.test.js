@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
-import { connect, eventually, sentBatches, urls } from "./cluster.js";
+import { connect, eventually, plainBatches, urls } from "./cluster.js";
 
 const tokens = JSON.parse(process.env.TOKENS);
 const as = (token) => connect({ nodes: urls.map((url) => url.replace("http:", "https:")), token });
 const outcome = (increment) => increment.then(({ value }) => value, ({ name }) => name);
 
-test("a forbidden key fails no other write of its batch", async (t) => {
-  const [client, batches] = [as(tokens.ada), sentBatches(t)];
-  await eventually(async () => (await Promise.all([client.put("ada/1", "v"), client.put("ada/2", "v")]), batches.at(-1).length === 2));
+test("with TLS the client finds the stream, where a forbidden key fails no other write", async (t) => {
+  const [client, plain] = [as(tokens.ada), plainBatches(t)];
+  await eventually(async () => ((plain.length = 0), await client.put("ada/1", "v"), plain.length === 0));
   const keys = ["ada/x", "bob/x", "ada/y"];
   assert.deepEqual(await Promise.all(keys.map((key) => outcome(client.increment(key)))), [1n, "Forbidden", 1n]);
-  assert.deepEqual(batches.at(-4), keys);
+  assert.deepEqual(plain, []);
 });
 
 test("each write has its own caller's token", async () => {

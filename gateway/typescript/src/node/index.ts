@@ -3,10 +3,8 @@ import { createHash } from "node:crypto";
 import { Client as FetchClient } from "../client.js";
 import type { ClientOptions as FetchClientOptions } from "../nodes.js";
 import { checkedOptions } from "../options.js";
-import { GetBatcher } from "./get_batcher.js";
 import { httpTransport } from "./http_transport.js";
 import { streamsOf } from "./stream_pool.js";
-import { WriteBatcher } from "./write_batcher.js";
 
 export * from "../index.js";
 
@@ -23,15 +21,13 @@ function sha256(...pieces: Uint8Array[]): string {
   return hash.digest("hex");
 }
 
-/** Uses node:http, and sends concurrent calls in batches. With a `fetch` it does neither, because that may add each caller's credentials. */
+/** Uses node:http, and a stream for small calls. With a `fetch` it uses neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
   constructor(options: ClientOptions) {
     const { agent, stream, ...common } = checkedOptions("client", options, ["agent", "stream"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
-    super(common, common.fetch ? { sha256 } : {
-      sha256, transport: httpTransport(agent), reader: (nodes) => new GetBatcher(nodes), writer: (nodes) => new WriteBatcher(nodes),
-      streams: stream === false ? undefined : streamsOf(agent),
-    });
+    const streams = stream === false ? undefined : streamsOf(agent);
+    super(common, common.fetch ? { sha256 } : { sha256, transport: httpTransport(agent), streams });
   }
 
   /** @internal A client of `distrikv/fetch` counts too, as it does where `distrikv` is that entry point. */
