@@ -40,12 +40,15 @@ export function topologyRequest({ node, headers: { Authorization } }: Pick<Outgo
 export class ClusterCheck {
   /** Whether a node has answered a check. */
   hasAnswer = false;
-  readonly #cluster = new KnownCluster();
+  readonly #cluster: KnownCluster;
   /** The last one for each node and token, unless it has failed. A refusal of one caller's token says nothing to the others. */
   readonly #checks = new Map<string, Check>();
 
   /** `onMember` gets the answer to each check that has passed. */
-  constructor(private readonly transport: Transport, private readonly onMember: (node: string, layout: Layout) => void) {}
+  constructor(private readonly transport: Transport, urls: () => readonly string[],
+    private readonly onMember: (node: string, layout: Layout) => void) {
+    this.#cluster = new KnownCluster(urls);
+  }
 
   /** Calls `start` once the request's node has passed a check. `response` may reject with NotSent. */
   send(request: Outgoing, start: () => Transfer): Transfer {
@@ -115,13 +118,14 @@ export class ClusterCheck {
       const { error: { code, message = "" } = {}, ...reported }: Answer = jsonIn(await readBody(response));
       const isLineage = typeof reported.id === "string" && typeof reported.version === "number";
       this.hasAnswer ||= isLineage || code !== undefined;
-      const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;
+      const refusal = isLineage ? this.#cluster.admit(node, reported as Lineage) : undefined;
       if (refusal !== undefined) throw new Unavailable(`${node} ${refusal}`);
       if (isLineage) this.onMember(node, reported);
       if (code !== undefined && isTransient(errorOf(response.status, { code, message }))) {
         throw new Unavailable(`cannot identify the cluster of ${node}: ${message}`);
       }
     } catch (cause) {
+      this.#cluster.noteFailedCheck(node);
       throw new NotSent(cause, cause instanceof Unavailable);
     }
   }

@@ -33,8 +33,8 @@ export class Dispatch {
   readonly #streaming = new Map<string, { stream: Stream; target: Target } | undefined>();
 
   constructor(private readonly transport: Transport, readonly streams: Streams | undefined, private readonly background: Background,
-    readonly sources: TopologySources) {
-    this.check = new ClusterCheck(transport, (node, layout) => { this.#take(node, layout); });
+    readonly sources: TopologySources, urls: () => readonly string[]) {
+    this.check = new ClusterCheck(transport, urls, (node, layout) => { this.#take(node, layout); });
   }
 
   /** It or its `response` may throw NotCarried. Without `hasAnswer` this may be a program's only call, which needs no topology. */

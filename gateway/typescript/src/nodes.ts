@@ -196,9 +196,9 @@ export class Nodes {
     // A page may be unable to read the topology, and a given fetch may be a mock.
     const mayReadTopology = options.checkCluster !== false && !options.fetch && !pageUrl();
     const sources = !mayReadTopology ? "none" : transport ? "all" : "without TLS";
-    // A stream has one token.
     const { nodes, token } = options;
-    this.#dispatch = new Dispatch(this.#transport, mayReadTopology && typeof token !== "function" ? streams : undefined, this.background, sources);
+    const usable = mayReadTopology && typeof token !== "function" ? streams : undefined; // a stream has one token
+    this.#dispatch = new Dispatch(this.#transport, usable, this.background, sources, () => this.#list.urls);
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;

@@ -195,7 +195,6 @@ test("a client writes only to members of its cluster", { concurrency: true }, as
   const cases = [
     ["another id", [old], reports({ id: "2", version: 9 }), foreign],
     ["the same file", [starting, ours, keptBy(2, "a", 1)], keptBy(9, "b", 1), foreign],
-    ["a copy", [ours], reports({ id: "1", version: 5, site: "7", keeper_folders: [{ id: "a", since: 1 }] }), foreign],
     ["old releases", [old, ours, old], twin, foreign],
     ["replaced keepers", [ours, keptBy(9, "b", 7)], ours, /has not joined/],
     ["raised", [ours, keptBy(1_000_006, "b", 1)], keptBy(raised, "c", 1), foreign],
@@ -216,6 +215,21 @@ test("a client writes only to members of its cluster", { concurrency: true }, as
     await assert.rejects(client.put("k", "v", { timeoutMs: 5000 }), (error) => error instanceof kv.Unavailable && reason.test(error.message));
     assert.deepEqual(node.calls, []);
   })));
+});
+
+test("a client skips a copy of its cluster, but follows a name to the cluster's new addresses", async (t) => {
+  const [original, copy] = [await mockNode(t), await mockNode(t)];
+  const lineage = { id: "1", version: 5, nodes: [{ http: new URL(original.url).host }] };
+  original.describe = copy.describe = reports(lineage);
+  const [byAddress, both] = [connect({ nodes: original.url }), connect({ nodes: [original.url, copy.url] })];
+  for (const client of [byAddress, both]) await client.get("k");
+  copy.describe = reports({ ...lineage, site: "7" });
+  copy.calls.length = 0;
+  await eventually(async () => (skipTime(t, 11_000), await both.get("k"), copy.checks > 4));
+  assert.deepEqual(copy.calls, []);
+  original.describe = copy.describe;
+  skipTime(t, 11_000);
+  await Promise.all([both.get("k"), assert.rejects(byAddress.get("k", { timeoutMs: 3000 }), /belongs to another cluster/)]);
 });
 
 test("a real node's topology tells its cluster from one with other folders", async (t) => {
