@@ -5,7 +5,7 @@ import { fromEtag, type Version } from "./versions.js";
 /** Defines the field `name` or, if the data is not text, `nameBytes`. So copies and JSON have the one that can be read. */
 export function defineField(target: object, name: "key" | "value", data: Bytes): void {
   try {
-    Object.defineProperty(target, name, { value: toText(name, data), enumerable: true });
+    (target as Record<string, string>)[name] = toText(name, data);
   } catch {
     Object.defineProperties(target, { [name]: { get: () => toText(name, data) }, [`${name}Bytes`]: { value: data, enumerable: true } });
   }
