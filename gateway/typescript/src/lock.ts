@@ -303,6 +303,7 @@ export class Lock {
     const { signal } = this.#following;
     const isLost = (): boolean => this.#loss.signal.aborted;
     let refusals = new Refusals();
+    await sleep(POLL_MS, signal); // most locks are released sooner, and so save a request
     while (!isLost()) {
       const known = this.#version;
       try {
