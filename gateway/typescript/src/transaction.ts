@@ -5,7 +5,7 @@
 import { type Bytes, checkedBytes, toBinary } from "./bytes.js";
 import type { CallOptions } from "./call.js";
 import { Entry, type Listing } from "./entry.js";
-import { ConditionFailed, Conflict, DistriKVError, NotACounter, UnknownOutcome } from "./errors.js";
+import { ConditionFailed, Conflict, DistriKVError, isTransient, NotACounter, UnknownOutcome } from "./errors.js";
 import { executeAtomicallyWithJobs } from "./jobs/batch.js";
 import type { Nodes } from "./nodes.js";
 import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
@@ -41,6 +41,15 @@ function applied(stored: Pair | undefined, { op: name, key, value, by = 0n }: Fi
   if (name === "delete") return undefined;
   const count = name === "increment" ? toBinary(stored?.valueBytes ?? "0") : "";
   return /^-?\d+$/.test(count) ? pair(String(BigInt(count) + by)) : stored; // otherwise a touch, or the commit will fail
+}
+
+/** A put of the only key that was read, with the check of that read as its condition. */
+function asOneWrite(checks: Operation[], operations: Operation[]): Operation | undefined {
+  const [check, write] = [checks[0]?.fields, operations[0]];
+  if (!check || !write || checks.length > 1 || operations.length > 1) return undefined;
+  const { op: name, key, lease, if_match: etag, if_none_match: none, if_value: value } = write.fields;
+  if (name !== "put" || key === undefined || key !== check.key || (lease ?? etag ?? none ?? value) !== undefined) return undefined;
+  return { fields: { ...check, ...write.fields }, read: write.read };
 }
 
 /** One run of the function. Maps are indexed by toBinary() of a key or prefix. */
@@ -163,11 +172,15 @@ class Attempt implements Transaction {
   async #execute(operations: Operation[], idempotencyKey?: string): Promise<unknown[]> {
     const checks = [...this.#checks];
     const { signal, session } = this.options;
+    const merged = asOneWrite(checks, operations);
     try {
-      return (await executeAtomicallyWithJobs(this.nodes, [...checks, ...operations], { signal, session }, idempotencyKey)).slice(checks.length);
+      const batch = merged ? [merged] : [...checks, ...operations];
+      return (await executeAtomicallyWithJobs(this.nodes, batch, { signal, session }, idempotencyKey)).slice(checks.length);
     } catch (error) {
       this.failure = { error };
-      if (error instanceof DistriKVError && error.operation !== undefined) {
+      if (merged && error instanceof DistriKVError && error.operation === 0 && !(error instanceof ConditionFailed)) {
+        if (isTransient(error)) error.operation = undefined; // the batch has failed as a whole
+      } else if (error instanceof DistriKVError && error.operation !== undefined) {
         const changed = error instanceof ConditionFailed ? checks[error.operation]?.fields : undefined;
         if (changed) this.failure.error = new Conflict(`${nameOf(changed)} changed during the transaction; nothing was written`);
         error.operation = error.operation < checks.length ? undefined : error.operation - checks.length;

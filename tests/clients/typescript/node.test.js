@@ -78,6 +78,20 @@ test("a lock takes five requests, and its release leaves the wait for its key op
   await node.calls.findLast(isWait).closed;
 });
 
+test("a transaction on one key is a get and a conditional put, which is repeated if the key has changed", async (t) => {
+  const failures = [{ status: 412, error: { code: "condition_failed", message: "changed" } }];
+  const node = await mockNode(t, (call) => {
+    const failure = call.body.operations[0].op === "put" && failures.pop();
+    return failure ? call.response.writeHead(failure.status).end(JSON.stringify({ results: [failure] })) : echo(call);
+  });
+  const append = () => connect({ nodes: node.url }).transact(async (txn) => txn.put("k", `${await txn.get("k")}!`));
+  await append();
+  const steps = [[{ op: "get", key: "k" }], [{ op: "put", key: "k", if_match: '"1-1"', value: "k!" }]];
+  assert.deepEqual(node.calls.map(({ body }) => body.operations), [...steps, ...steps]);
+  failures.push({ status: 507, error: { code: "disk_full", message: "full" } });
+  await assert.rejects(append(), { name: "DiskFull", operation: 0 });
+});
+
 test("each get has its own result, also beside an invalid key or a large value", async () => {
   const client = connect();
   const large = "x".repeat(9 << 20);
