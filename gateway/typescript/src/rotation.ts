@@ -55,8 +55,8 @@ export class Rotation {
 
   /** The node for a first attempt, unless that is avoided. It changes nothing: call advance() after the attempt has started. */
   peek(all: readonly string[], preferred: string | undefined): string | undefined {
-    const node = preferred ?? all[this.#turn % all.length] as string;
-    return this.#avoided.has(node) ? undefined : node;
+    const node = preferred ?? all[this.#turn % all.length];
+    return node === undefined || this.#avoided.has(node) ? undefined : node;
   }
 
   advance(): void {
