@@ -29,8 +29,11 @@ class Call:
     data: str = "1"  # what a put writes
     lease: str = ""  # of a put
     client: int = 0  # from 1: one of the further clients
+    ttl_ms: int = 0  # of a put. Zero: none
+    hides_deadline: bool = False  # Go then cancels a context that has no deadline
     value: str = ""
     error: str | None = None
+    requests: int = 0  # the plain requests for keys that a program of Go or TypeScript has begun during this call
     ended: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
 
     def succeeds(self) -> bool:
@@ -42,10 +45,15 @@ class Call:
         assert self.succeeds(), self
         return self.value
 
+    def used_stream(self) -> bool:
+        """Whether a get, put or increment in Go or TypeScript succeeds without any plain request."""
+        return self.succeeds() and self.requests == 0
+
 
 class Application:
     def __init__(self, command: Command, environment: Mapping[str, str]) -> None:
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
+        self.stream_calls = 0  # see Call.used_stream
         self._ids = itertools.count()
         self._open: dict[int, Call] = {}
         self._reader = threading.Thread(target=self._read, daemon=True)
@@ -68,7 +76,8 @@ class Application:
         numbered = dict(zip(self._ids, calls))
         self._open.update(numbered)
         line = [{"id": number, "verb": call.verb, "key": call.key, "deadline_ms": call.deadline_ms, "token": call.token,
-                 "data": call.data, "lease": call.lease, "client": call.client} for number, call in numbered.items()]
+                 "data": call.data, "lease": call.lease, "client": call.client, "ttl_ms": call.ttl_ms, "hides_deadline": call.hides_deadline}
+                for number, call in numbered.items()]
         self.process.stdin.write(f"{json.dumps(line)}\n".encode())
         self.process.stdin.flush()
         return list(numbered.values())
@@ -84,5 +93,6 @@ class Application:
             if line.endswith(b"\n"):  # close() may cut the last one
                 answer = json.loads(line)
                 call = self._open.pop(answer["id"])
-                call.value, call.error = answer.get("value", ""), answer.get("error")
+                call.value, call.error, call.requests = answer.get("value", ""), answer.get("error"), answer.get("requests", 0)
+                self.stream_calls += call.verb in ("get", "put", "increment") and call.error is None and answer.get("requests") == 0
                 call.ended.set()

@@ -73,7 +73,7 @@ class Contest(ContractTest):
         # In random order, because the last one is the least warm.
         for port, (name, checkout) in self.order.sample(list(enumerate(checkouts.items(), FIRST_PROXY_PORT)), len(checkouts)):
             url = self.start_nginx(proxy, port) if proxy else ""
-            started[port] = Contender(name, self.application(nodes, url=url, checkout=checkout, further=further))
+            started[port] = Contender(name, self.application(nodes, url=url, checkout=checkout, further=further, is_offered_stream=not proxy))
         self.contenders = [started[port] for port in sorted(started)]
         self.warm_up("get")
 

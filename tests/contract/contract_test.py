@@ -14,12 +14,13 @@ from collections.abc import Callable, Mapping, Sequence
 import distrikv
 from application import Application, Call, FurtherClient
 from libraries import Library
-from nodes import eventually, launch, request
+from nodes import PROGRAMS, ROOT, eventually, launch, request
 from relay import Relay
 from system_test import SystemTest
 
 NODES = "abc"
 ROUND_PAUSE_S = 0.25
+FORWARD_UPGRADE = "proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection;"
 NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; events { worker_connections 4096; }
 http {
     client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
@@ -36,12 +37,13 @@ class ContractTest(SystemTest):
     checkout: pathlib.Path
     secure: bool
 
-    def start_nodes(self, shards: Mapping[str, str], relayed: bool = False, keepers: str = NODES) -> None:
+    def start_nodes(self, shards: Mapping[str, str], relayed: bool = False, keepers: str = NODES, programs: pathlib.Path = PROGRAMS) -> None:
         """Node a must be the primary of s1, where `self.key` gets the value 1. With `relayed`, clients go through `self.relays`."""
         self.nodes = nodes = self.cluster(shards, keepers, start=False, secure=self.secure)
         self.relays: dict[str, Relay] = {}
         if relayed:
             self._add_relays()
+        nodes.programs = programs
         nodes.start(*nodes.first_nodes)
         nodes.wait_ready(*nodes.first_nodes)
         [self.key] = self.keys("s1", 1)
@@ -58,11 +60,11 @@ class ContractTest(SystemTest):
             for node, host in self.nodes.hosts.items():
                 self.nodes.manage_credentials("issue", "--node", node, f"--host={host}", *(f"--host={one.host}" for one in self.relays.values()))
 
-    def start_nginx(self, locations: str = "location /kv/ { proxy_pass NODE/; }", port: int = 8004) -> str:
-        """Returns its URL. NODE stands for node a, and the upstream `nodes` has all. The default is the manual's example."""
+    def start_nginx(self, locations: str = "location /kv/ { proxy_pass NODE/; }", port: int = 8004, node: str = "a") -> str:
+        """Returns its URL. NODE stands for that node, and the upstream `nodes` has all. The default is the manual's example."""
         if not (program := shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")):
             self.skipTest("needs nginx")
-        folder, host, own = self.nodes.folder / f"nginx-{port}", self.nodes.hosts["a"], self.nodes.node_credentials("a")
+        folder, host, own = self.nodes.folder / f"nginx-{port}", self.nodes.hosts[node], self.nodes.node_credentials(node)
         tls = f" ssl; ssl_certificate {own}/cert.pem; ssl_certificate_key {own}/key.pem; proxy_ssl_protocols TLSv1.3" if self.secure else ""
         folder.mkdir()
         servers = " ".join(f"server {one}:8080;" for one in self.nodes.hosts.values())
@@ -80,20 +82,38 @@ class ContractTest(SystemTest):
         return f"{'https' if self.secure else 'http'}://{address}"
 
     def application(self, nodes: str = NODES, timeout_ms: int = 0, ttl_ms: int = 15_000, url: str = "",
-                    checkout: pathlib.Path | None = None, further: Sequence[FurtherClient] = ()) -> Application:
-        """Its client has reached the cluster. A timeout of zero is the library's default."""
+                    checkout: pathlib.Path | None = None, further: Sequence[FurtherClient] = (),
+                    has_token_function: bool = False, is_offered_stream: bool = True) -> Application:
+        """Its client has reached the cluster, and uses a stream if it should. A timeout of zero is the library's default."""
+        checkout = checkout or self.checkout
         hosts = [self.relays[node].host if self.relays else self.nodes.hosts[node] for node in nodes]
         http, credentials = [f"{host}:8080" for host in hosts], self.nodes.credentials
         settings = {"rpc": [f"{host}:7001" for host in hosts], "http": http, "urls": [url] if url else list(map(self._url, http)),
                     "timeout_ms": timeout_ms, "ttl_ms": ttl_ms, "backlog": self.library.backlog, "credentials": str(credentials or ""),
                     "token": json.loads(credentials.read_text())["token"] if credentials else "",
-                    "further": list(map(dataclasses.asdict, further))}
+                    "further": list(map(dataclasses.asdict, further)), "has_token_function": has_token_function,
+                    "disables_stream": self.library.disables_stream and checkout == ROOT, "counts_requests": checkout == ROOT}
         trust = dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS") if self.secure else (), str(self.nodes.credentials_folder / "ca.pem"))
-        application = Application([*self.library.command(checkout or self.checkout), json.dumps(settings)], os.environ | trust)
+        application = Application([*self.library.command(checkout), json.dumps(settings)], os.environ | trust)
         self.addCleanup(application.close)
         for _ in nodes:
             eventually(lambda: application.start("get", self.key).succeeds(), "the client reads")
+        if self.streams and checkout == ROOT and is_offered_stream and not has_token_function:
+            self.await_stream(application)
+        elif self.library.disables_stream:
+            self.addCleanup(self.assert_no_stream, application)
         return application
+
+    @property
+    def streams(self) -> bool:
+        """Whether the library under test should use a stream. That of another commit may lack it."""
+        return self.library.has_stream and not self.library.disables_stream and self.checkout == ROOT
+
+    def await_stream(self, application: Application, client: int = 0) -> None:
+        eventually(lambda: application.start_all([Call("get", self.key, client=client)])[0].used_stream(), "the client uses a stream")
+
+    def assert_no_stream(self, application: Application) -> None:
+        self.assertEqual((application.stream_calls, sum(relay.upgrades for relay in self.relays.values())), (0, 0), "it has used a stream")
 
     def impatient_application(self, deadline_ms: int, nodes: str = NODES) -> Application:
         """For calls with this deadline. If the library cannot end a single call, it is the client's timeout."""

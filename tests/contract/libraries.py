@@ -23,6 +23,13 @@ class Library:
     uses_http: bool = False
     cancels: bool = True  # a caller can end a single call
     absence: str | None = None  # why it cannot run here
+    has_stream: bool = False
+    disables_stream: bool = False
+
+    @property
+    def title(self) -> str:
+        """Its name on the command line."""
+        return f"{self.name}-no-stream" if self.disables_stream else self.name
 
 
 def has_commit(commit: str) -> bool:
@@ -68,10 +75,15 @@ def cpp(checkout: pathlib.Path) -> Command:
     return [build / "contract_driver"]
 
 
+WITH_STREAM = (
+    Library("go", go, 300, uses_http=True, absence=go_door.ABSENCE, has_stream=True),
+    Library("ts-node", functools.partial(typescript, "ts-node"), 100, uses_http=True, absence=typescript_door.ABSENCE, has_stream=True),
+)
 LIBRARIES = (
     Library("threads", functools.partial(python, "threads"), 50, cancels=False),
     Library("asyncio", functools.partial(python, "asyncio"), 1050),
     Library("cpp", cpp, 50),  # the driver sets max_in_flight to this
-    Library("go", go, 300, uses_http=True, absence=go_door.ABSENCE),
-    *(Library(name, functools.partial(typescript, name), 100, uses_http=True, absence=typescript_door.ABSENCE) for name in ("ts", "ts-node")),
+    Library("ts", functools.partial(typescript, "ts"), 100, uses_http=True, absence=typescript_door.ABSENCE),
+    *WITH_STREAM,
+    *(dataclasses.replace(library, disables_stream=True) for library in WITH_STREAM),
 )

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
 
+import call_scenarios  # noqa: E402
 import scenarios  # noqa: E402
 import worker_scenarios  # noqa: E402
 from comparison import Comparison, ComparisonOverHttp  # noqa: E402
@@ -24,6 +25,7 @@ from worker_test import SideBySide, WorkerTest  # noqa: E402
 
 MODES = "plain", "secure"
 IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
+CALLS_IN_CI = {"plain": "fallback", "secure": "go_to_their_primary"}
 
 
 def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
@@ -31,11 +33,13 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
     if library.uses_http and mode == "secure":
         base = scenarios.LibraryWithTokenFunction if library.name.startswith("ts") else scenarios.SecureHttpLibrary
     bases = {mode: base}
+    if library.has_stream:
+        bases[f"{mode}_calls"] = call_scenarios.SecureCalls if mode == "secure" else call_scenarios.OpenCalls
     if mode == "plain" and library.name != "cpp":  # a release's C++ client takes minutes to build
         bases["comparison"] = ComparisonOverHttp if library.uses_http else Comparison
     if mode == "plain" and library.uses_http:
         bases |= {"traffic": Traffic, "slow_traffic": SlowTraffic}
-    attributes = {"__module__": library.name.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"}
+    attributes = {"__module__": library.title.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"}
     for name, base in bases.items():
         case = unittest.skipIf(library.absence, library.absence)(type(name, (base,), attributes))
         yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
@@ -51,21 +55,24 @@ def worker_tests_of(language: str, checkout: pathlib.Path) -> Iterator[unittest.
 def part_of(test: unittest.TestCase, mode: str) -> str:
     if isinstance(test, Contest):
         return type(test).__name__
+    if isinstance(test, call_scenarios.Calls):
+        return "ci" if re.search(CALLS_IN_CI[mode], test.id()) else "calls"
     return "ci" if re.search(IN_CI[mode], test.id()) else "rest"
 
 
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names of the tests")
-    parser.add_argument("--client", action="append", choices=[*(library.name for library in LIBRARIES), "cli"], help="may be repeated")
+    parser.add_argument("--client", action="append", choices=[*(library.title for library in LIBRARIES), "cli"], help="may be repeated")
     parser.add_argument("--mode", choices=MODES)
-    parser.add_argument("--part", choices=("ci", "rest", "comparison", "traffic", "slow_traffic", "workers"),
-                        help="the scenarios that CI runs, the others, a part of the comparison with released clients, or the workers' rules")
+    parser.add_argument("--part", choices=("ci", "rest", "calls", "comparison", "traffic", "slow_traffic", "workers"),
+                        help="the scenarios that CI runs, the others, those of routing and the stream, "
+                             "a part of the comparison with released clients, or the workers' rules")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
     parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()
     checkout = checkout_of(options.commit) if options.commit else ROOT
-    tests = [test for library in LIBRARIES if not options.client or library.name in options.client
+    tests = [test for library in LIBRARIES if not options.client or library.title in options.client
              for mode in MODES if options.mode in (None, mode)
              for test in tests_of(library, mode, checkout)
              if re.search(options.scenario, test.id()) and options.part in (None, part_of(test, mode))]

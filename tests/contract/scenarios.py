@@ -21,14 +21,42 @@ MAX_CONNECTIONS = 450  # to one node: Go's 320 for calls, and its probes. A conn
 MAX_DIALS_PER_S = 30
 
 
-class AnyLibrary(ContractTest):
-    def series(self, application: Application, verb: str, deadline_ms: int) -> dict[str, int] | None:
-        """Reads one by one. Returns the number of messages to each node, or None if a read has failed."""
+class ScenarioTest(ContractTest):
+    def has_used_transport(self, call: Call) -> bool:
+        """Whether it succeeds, on a stream if the client should use one."""
+        return call.used_stream() if self.streams else call.succeeds()
+
+    def series(self, application: Application, deadline_ms: int, verb: str = "get_replica", key: str = "") -> dict[str, int] | None:
+        """Calls one by one. Only a replica read may go to any node. Returns the number of messages to each node, or None if a call has failed."""
         before = {node: relay.messages for node, relay in self.relays.items()}
-        if not all(application.start(verb, self.key, deadline_ms).succeeds() for _ in range(SERIES)):
+        if not all(application.start(verb, key or self.key, deadline_ms).succeeds() for _ in range(SERIES)):
             return None
         return {node: relay.messages - before[node] for node, relay in self.relays.items()}
 
+    def writers(self, nodes: str, timeout_ms: int, tokens: Sequence[str] = ()) -> Application:
+        """Has a further client for each token, or one for the admin. Each has written, and uses a stream if it should."""
+        tokens = tokens or [json.loads(self.nodes.credentials.read_text())["token"] if self.secure else ""]
+        urls = [self._url(f"{self.relays[node].host}:8080") for node in nodes]
+        application = self.application(nodes, timeout_ms, further=[FurtherClient(urls, token=token) for token in tokens])
+
+        def is_ready(client: int) -> bool:
+            calls = application.start_all(Call("put", "public/first", client=client) for _ in range(CALLERS))
+            return all([self.has_used_transport(call) for call in calls])
+
+        for client in range(1, len(tokens) + 1):
+            eventually(lambda: is_ready(client), "concurrent writes succeed, on a stream if the client has one")
+        return application
+
+    def add_user(self, name: str, *grants: str) -> str:
+        """Returns the token. The grants must allow reading public/."""
+        file = self.nodes.folder / f"{name}.json"
+        self.succeeds(self.nodes.cli("user", "add", name, *grants, f"--out={file}"))
+        for node in NODES:
+            eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
+        return json.loads(file.read_text())["token"]
+
+
+class AnyLibrary(ScenarioTest):
     def wave(self, application: Application, count: int, deadline_ms: int) -> int:
         """Reads concurrently, and returns the number of successes."""
         return sum(call.succeeds() for call in application.start_all(Call("get", self.key, deadline_ms) for _ in range(count)))
@@ -50,10 +78,9 @@ class AnyLibrary(ContractTest):
         self.nodes.wait_healthy()
         application = self.impatient_application(deadline_ms)
         silent = "b" if self.nodes.primary("s1") == "c" else "c"
-        verb = "get" if self.library.uses_http else "get_replica"  # the client may send it to any node
 
         def wait_for_messages(counts: range, what: str) -> None:
-            eventually(lambda: (sent := self.series(application, verb, deadline_ms)) and sent[silent] in counts, what, interval_s=0.5)
+            eventually(lambda: (sent := self.series(application, deadline_ms)) and sent[silent] in counts, what, interval_s=0.5)
 
         wait_for_messages(range(SERIES // 4, 2 * SERIES), "the node gets its share of the reads")
         self.nodes.freeze(silent)
@@ -127,6 +154,7 @@ class AnyLibrary(ContractTest):
         self.assertEqual(sum(self.wave(application, CALLERS, 200) for _ in range(SERIES)), 0)
         opened = {node: relay.connections for node, relay in self.relays.items()}
         self.assertLessEqual(max(opened.values()), MAX_CONNECTIONS, opened)
+        self.assertLessEqual(self.relays["a"].stream_calls, MAX_CONNECTIONS, "on a stream, a call is what a connection is elsewhere")
         self.nodes.thaw("a")
         eventually(lambda: application.start("get", self.key, 2000).succeeds(), "the client reads again")
 
@@ -168,22 +196,6 @@ class AnyLibrary(ContractTest):
 
 class HttpLibrary(AnyLibrary):
     """These clients choose among nodes that forward, and work behind proxies."""
-
-    def writers(self, nodes: str, timeout_ms: int, tokens: Sequence[str] = ()) -> Application:
-        """Has a further client for each token, or one for the admin. Unless they use fetch, their writes have begun to share requests."""
-        tokens = tokens or [json.loads(self.nodes.credentials.read_text())["token"] if self.secure else ""]
-        urls = [self._url(f"{self.relays[node].host}:8080") for node in nodes]
-        application = self.application(nodes, timeout_ms, further=[FurtherClient(urls, token=token) for token in tokens])
-
-        def shares_requests(client: int) -> bool:
-            before = sum(relay.messages for relay in self.relays.values())
-            calls = application.start_all(Call("put", "public/first", client=client) for _ in range(CALLERS))
-            return all([call.succeeds() for call in calls]) and (
-                self.library.name == "ts" or sum(relay.messages for relay in self.relays.values()) - before < CALLERS)
-
-        for client in range(1, len(tokens) + 1):
-            eventually(lambda: shares_requests(client), "concurrent writes share requests")
-        return application
 
     def test_concurrent_writes_wait_for_no_other_shard(self) -> None:
         self.start_nodes(ON_A_AND_C, relayed=True)
@@ -254,7 +266,7 @@ class HttpLibrary(AnyLibrary):
             application = self.application("ab")
             self.assertFalse(application.start("get", key, 800).succeeds())
             self.rounds(2)
-            sent = self.series(application, "get", 0)
+            sent = self.series(application, 0)
             return sent is not None and min(sent["a"], sent["b"]) >= SERIES // 4
 
         self.assertTrue(any(uses_both() for _ in range(5)))
@@ -287,7 +299,7 @@ class HttpLibrary(AnyLibrary):
 
     def test_a_proxy_changes_no_key(self) -> None:
         self.start_nodes(ON_A)
-        application = self.application("a", url=f"{self.start_nginx()}/kv")
+        application = self.application("a", url=f"{self.start_nginx()}/kv", is_offered_stream=False)
         keys = [f"odd/{key}" for key in ("https://shop.test/a", "ada/../bob", "./c", "d/.", "e//", "f%2Fg", "h?i#j", "k l+m", "n\\o", "é")]
         for key in keys:
             application.run("put", key)
@@ -297,14 +309,6 @@ class HttpLibrary(AnyLibrary):
 
 
 class SecureHttpLibrary(HttpLibrary):
-    def add_user(self, name: str, *grants: str) -> str:
-        """Returns the token. The grants must allow reading public/."""
-        file = self.nodes.folder / f"{name}.json"
-        self.succeeds(self.nodes.cli("user", "add", name, *grants, f"--out={file}"))
-        for node in NODES:
-            eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
-        return json.loads(file.read_text())["token"]
-
     def test_concurrent_writes_of_two_users_keep_their_own_rights(self) -> None:
         self.start_nodes(ON_A, relayed=True)
         users = {1: "ada", 2: "bob"}  # by client
@@ -322,7 +326,7 @@ class LibraryWithTokenFunction(SecureHttpLibrary):
 
     def test_each_call_has_its_callers_token(self) -> None:
         self.start_nodes(ON_A)
-        application, guest = self.application(), self.add_user("guest", "--read=public/")
+        application, guest = self.application(has_token_function=True), self.add_user("guest", "--read=public/")
         for tokens in ["", guest] * 3, [guest, ""] * 3:
             calls = application.start_all(Call("get", self.key, token=token) for token in tokens)
             outcomes = [call.value if call.succeeds() else call.error.partition(":")[0] for call in calls]

@@ -4,9 +4,12 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"net/http/httptrace"
 	"os"
+	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"distrikv"
@@ -16,6 +19,8 @@ type call struct {
 	ID, Client             int
 	Verb, Key, Data, Lease string
 	DeadlineMs             time.Duration `json:"deadline_ms"`
+	TTLMs                  time.Duration `json:"ttl_ms"`
+	HidesDeadline          bool          `json:"hides_deadline"`
 }
 
 type clientSettings struct {
@@ -27,12 +32,18 @@ type clientSettings struct {
 
 var settings struct {
 	clientSettings
-	Further   []clientSettings
-	TimeoutMs time.Duration `json:"timeout_ms"`
-	TTLMs     time.Duration `json:"ttl_ms"`
+	Further        []clientSettings
+	TimeoutMs      time.Duration `json:"timeout_ms"`
+	TTLMs          time.Duration `json:"ttl_ms"`
+	DisablesStream bool          `json:"disables_stream"`
+	CountsRequests bool          `json:"counts_requests"`
 }
 
-var locks sync.Map
+var (
+	locks    sync.Map
+	requests atomic.Int64 // the plain ones of all calls
+	base     = context.Background()
+)
 
 func check(err error) {
 	if err != nil {
@@ -43,6 +54,9 @@ func check(err error) {
 func (s clientSettings) newClient() *distrikv.Client {
 	config := distrikv.Config{Nodes: s.URLs, Token: s.Token, Timeout: settings.TimeoutMs * time.Millisecond, MaxCalls: s.MaxCalls}
 	config.SkipClusterCheck = s.SkipsCheck
+	if settings.DisablesStream { // by name, because this file must also compile with the released client
+		reflect.ValueOf(&config).Elem().FieldByName("DisableStream").SetBool(true)
+	}
 	client, err := distrikv.New(config)
 	check(err)
 	return client
@@ -50,6 +64,9 @@ func (s clientSettings) newClient() *distrikv.Client {
 
 func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &settings))
+	if settings.CountsRequests { // the released client shares no batch between traced calls
+		base = httptrace.WithClientTrace(base, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { requests.Add(1) }})
+	}
 	clients := []*distrikv.Client{settings.newClient()}
 	for _, further := range settings.Further {
 		clients = append(clients, further.newClient())
@@ -63,15 +80,27 @@ func main() {
 	}
 }
 
-func (c call) report(client *distrikv.Client) {
-	ctx := context.Background()
-	if c.DeadlineMs > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.DeadlineMs*time.Millisecond)
-		defer cancel()
+func (c call) context() (context.Context, context.CancelFunc) {
+	if c.DeadlineMs == 0 {
+		return base, func() {}
 	}
+	if !c.HidesDeadline {
+		return context.WithTimeout(base, c.DeadlineMs*time.Millisecond)
+	}
+	ctx, cancel := context.WithCancel(base)
+	time.AfterFunc(c.DeadlineMs*time.Millisecond, cancel)
+	return ctx, cancel
+}
+
+func (c call) report(client *distrikv.Client) {
+	ctx, cancel := c.context()
+	defer cancel()
+	before := requests.Load()
 	entry, err := c.run(ctx, client)
 	line := map[string]any{"id": c.ID, "value": string(entry.Value)}
+	if settings.CountsRequests {
+		line["requests"] = requests.Load() - before
+	}
 	if err != nil {
 		line["error"] = err.Error()
 	}
@@ -96,6 +125,9 @@ func (c call) run(ctx context.Context, client *distrikv.Client) (entry distrikv.
 		var options []distrikv.Option
 		if c.Lease != "" {
 			options = append(options, distrikv.WithLease(c.Lease))
+		}
+		if c.TTLMs > 0 {
+			options = append(options, distrikv.TTL(c.TTLMs*time.Millisecond))
 		}
 		_, err = client.Put(ctx, c.Key, []byte(c.Data), options...)
 	case "increment":

@@ -1,10 +1,16 @@
 // Either entry point of the TypeScript client: driver.mjs MODULE SETTINGS. ../README.md has the protocol.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { subscribe } from "node:diagnostics_channel";
 import { createInterface } from "node:readline";
 
 const kv = await import(process.argv[2]);
 const settings = JSON.parse(process.argv[3]);
 const tokens = new AsyncLocalStorage();
+
+let requests = 0; // plain ones for keys
+for (const channel of ["http.client.request.created", "undici:request:create"]) {
+  subscribe(channel, ({ request }) => { if (/\/v1\/(kv|batch)/.test(request.path)) requests++; });
+}
 
 function newClient(own) {
   return new kv.Client({
@@ -12,7 +18,8 @@ function newClient(own) {
     ...(own.max_calls && { maxConnections: own.max_calls }),
     ...(own.skips_check && { checkCluster: false }),
     timeoutMs: settings.timeout_ms || undefined,
-    ...(own.token && { token: own === settings ? () => tokens.getStore() || own.token : own.token }), // with a function, writes share no batch
+    ...(settings.disables_stream && { stream: false }),
+    ...(own.token && { token: own.has_token_function ? () => tokens.getStore() || own.token : own.token }),
   });
 }
 
@@ -24,7 +31,7 @@ const VERBS = {
   get: (client, key, signal) => client.get(key, { signal }),
   get_replica: (client, key, signal) => client.get(key, { signal, fromReplica: true }),
   get_many: async (client, keys, signal) => (await client.getMany(keys.split(" "), { signal })).map((entry) => entry?.value).join(""),
-  put: (client, key, signal, { data, lease }) => client.put(key, data, { signal, lease: lease || undefined }),
+  put: (client, key, signal, { data, lease, ttl_ms: ttlMs }) => client.put(key, data, { signal, lease: lease || undefined, ttlMs: ttlMs || undefined }),
   increment: (client, key, signal) => client.increment(key, 1, { signal }),
   wait: async (client, key, signal) => (await client.wait(key, undefined, { signal })).value,
   async watch(client, key, signal) {
@@ -37,9 +44,10 @@ const VERBS = {
 
 async function run({ id, client, verb, key, deadline_ms: deadlineMs, ...rest }) {
   const signal = deadlineMs ? AbortSignal.timeout(deadlineMs) : undefined;
+  const before = requests;
   try {
     const value = await VERBS[verb](clients[client], key, signal, rest);
-    console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "" }));
+    console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "", requests: requests - before }));
   } catch (error) {
     if (!(error instanceof kv.DistriKVError) && error !== signal?.reason) throw error;
     console.log(JSON.stringify({ id, error: `${error.code}: ${error.message}` }));
