@@ -1,7 +1,9 @@
-// The TypeScript client behind the lines of driver.cpp and coordination_driver.hpp: driver.mjs MODULE TIMEOUT_MS
+// The TypeScript client behind the lines of driver.cpp and coordination_driver.hpp: driver.mjs MODULE TIMEOUT_MS stream|no-stream
 // Each line also has "nodes", the HTTP endpoints. {"next_event": PREFIX} returns an event of a watch, or {} after a moment.
-// A line with operations and "patience_us" is abandoned after that time.
-// It rereads DISTRIKV_CREDENTIALS for each request, because the chaos test rotates the CA.
+// A line with operations and "patience_us" is abandoned after that time. Its answer has "requests", the plain ones that it took.
+// With "concurrent", each operation of a batch that is not atomic is a call of its own.
+// It rereads DISTRIKV_CREDENTIALS for each connection, because the chaos test rotates the CA. DRIVER_TOKEN replaces that file's token.
+import { subscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { createInterface } from "node:readline";
@@ -27,20 +29,20 @@ class SecureAgent extends Agent {
   }
 }
 
-/** The lines come one at a time, so a get needs company to be sent in a batch. */
-class BatchingClient extends kv.Client {
-  async getEntry(key, options) {
-    return (await Promise.all([super.getEntry(key, options), super.getEntry(key, options)]))[1];
-  }
+let requests = 0; // plain ones for keys
+for (const channel of ["http.client.request.created", "undici:request:create"]) {
+  subscribe(channel, ({ request }) => { if (/\/v1\/(kv|batch)/.test(request.path)) requests++; });
 }
 
+const token = () => process.env.DRIVER_TOKEN || credentials().token;
 const trust = isNodeEntry ? { agent: new SecureAgent({ keepAlive: true, timeout: 4000 }) } : { fetch: secureFetch };
 let endpoints = [];
 const session = new kv.Session();
-const client = new (isNodeEntry ? BatchingClient : kv.Client)({
+const client = new kv.Client({
   nodes: () => endpoints.map((endpoint) => `${credentialsFile ? "https" : "http"}://${endpoint}`),
   timeoutMs: Number(process.argv[3]),
-  ...(credentialsFile && { token: () => credentials().token, ...trust }),
+  ...(process.argv[4] === "no-stream" && { stream: false }),
+  ...(credentialsFile && { token: isNodeEntry ? token() : token, ...trust }), // with a function, there is no stream
 });
 
 const decoded = (text) => Buffer.from(text, "base64");
@@ -176,7 +178,11 @@ const VERBS = {
   put: (pair, txn) => txn.put(...pair.map(decoded)),
   remove: (key, txn) => txn.delete(decoded(key)),
   add: (text, txn) => parse(text).operations.forEach((json) => txn.add(operationOf(json))),
-  operations: async (_, __, json) => ({ results: await batch(json) }),
+  async operations(_, __, json) {
+    const before = requests;
+    const parts = json.concurrent && !json.atomic ? json.operations.map((operation) => ({ ...json, operations: [operation] })) : [json];
+    return { results: (await Promise.all(parts.map(batch))).flat(), requests: requests - before };
+  },
 };
 
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();

@@ -37,11 +37,10 @@ def compiled(race: bool) -> pathlib.Path:
 
 
 class Go(HttpDriver):
-    """With `race`, a data race ends the driver."""
+    """With `race`, a data race ends the driver. A `token` replaces that of DISTRIKV_CREDENTIALS."""
 
-    name = "go"
-
-    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, race: bool = False) -> None:
+    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, race: bool = False, stream: bool = True, token: str = "") -> None:
+        self.name, self.has_stream = "go" if stream else "go-http", stream
         self._endpoints = endpoints
-        self.process = subprocess.Popen([compiled(race), f"{timeout}s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        env=os.environ | {"GORACE": "halt_on_error=1 atexit_sleep_ms=0"})
+        self.process = subprocess.Popen([compiled(race), f"{timeout}s", "stream" if stream else "no-stream"], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, env=os.environ | {"DRIVER_TOKEN": token, "GORACE": "halt_on_error=1 atexit_sleep_ms=0"})

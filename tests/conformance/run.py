@@ -533,16 +533,22 @@ def main() -> int:
              Cpp(arguments.rpc, os.path.join(arguments.programs, "conformance_driver")), Python(arguments.rpc),
              Asyncio(arguments.rpc), CommandLine(arguments.rpc, os.path.join(arguments.programs, "distrikv"))]
     other = distrikv.Client(arguments.rpc, 20)
+    drivers = []
     if ABSENCE:
         print(f"Note: {ABSENCE}")
     else:
-        doors += [TypeScript(lambda: [arguments.http], name=name) for name in MODULES]
+        drivers += [TypeScript(lambda: [arguments.http], name=name) for name in MODULES]
+        drivers.append(TypeScript(lambda: [arguments.http], name="ts-node", stream=False))
+    doors += drivers
     failed = 0
     print(f"{'case':46}" + "".join(f"{door.name:>8}" for door in doors))
     for case in CASES:
         outcomes = [run(case, door, other) for door in doors]
         failed += outcomes.count("FAILED")
         print(f"{case.__name__.replace('_', ' '):46}" + "".join(f"{outcome:>8}" for outcome in outcomes), flush=True)
+    for problem in filter(None, map(TypeScript.transport_problem, drivers)):
+        print(problem, file=sys.stderr)
+        failed += 1
     for door in [*doors, other]:
         door.close()
     return 1 if failed else 0

@@ -2,6 +2,7 @@
 
 import fcntl
 import functools
+import os
 import pathlib
 import shutil
 import subprocess
@@ -37,10 +38,13 @@ def module(name: str) -> pathlib.Path:
 
 
 class TypeScript(HttpDriver):
-    """driver.mjs speaks the protocol of driver.cpp. `endpoints` returns the HTTP endpoints, which may change."""
+    """driver.mjs speaks the protocol of driver.cpp. `endpoints` returns the HTTP endpoints, which may change.
 
-    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, name: str = "ts") -> None:
-        self.name = name
+    A `token` replaces that of DISTRIKV_CREDENTIALS."""
+
+    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, name: str = "ts", stream: bool = True, token: str = "") -> None:
+        self.name, self.has_stream = name if stream else "ts-http", stream and name == "ts-node"
         self._endpoints = endpoints
-        command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), module(name), str(timeout * 1000)]
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), module(name), str(timeout * 1000),
+                   "stream" if stream else "no-stream"]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | {"DRIVER_TOKEN": token})

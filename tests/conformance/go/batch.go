@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"net/http/httptrace"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"distrikv"
@@ -11,10 +14,10 @@ import (
 var session distrikv.Session
 
 type batchLine struct {
-	Operations      []operationJSON
-	Atomic, Session bool
-	Once, Read      string
-	Patience        int64 `json:"patience_us"`
+	Operations                  []operationJSON
+	Atomic, Session, Concurrent bool
+	Once, Read                  string
+	Patience                    int64 `json:"patience_us"`
 }
 
 type prefixJSON struct {
@@ -119,7 +122,8 @@ func (l batchLine) runBatch() object {
 	}
 	opts := []distrikv.Option{when(l.Once != "", distrikv.IdempotencyKey(l.Once)), when(l.Session, distrikv.InSession(&session)),
 		when(l.Read != "", distrikv.FromReplica())}
-	ctx := ctx
+	var requests atomic.Int64 // plain ones
+	ctx := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { requests.Add(1) }})
 	if l.Patience > 0 {
 		limited, cancel := context.WithTimeout(ctx, time.Duration(l.Patience)*time.Microsecond)
 		defer cancel()
@@ -129,10 +133,8 @@ func (l batchLine) runBatch() object {
 	switch {
 	case l.Atomic:
 		results = runAtomically(ctx, ops, opts)
-	case len(ops) == 1:
-		result, err := client.Do(ctx, ops[0], opts...)
-		result.Err = err
-		results = append(results, result)
+	case len(ops) == 1 || l.Concurrent:
+		results = runEach(ctx, ops, opts)
 	default:
 		results, _ = client.Batch(ctx, ops, opts...)
 	}
@@ -140,7 +142,23 @@ func (l batchLine) runBatch() object {
 	for i, result := range results {
 		reports = append(reports, l.Operations[i].report(result))
 	}
-	return object{"results": reports}
+	return object{"results": reports, "requests": requests.Load()}
+}
+
+func runEach(ctx context.Context, ops []distrikv.Op, opts []distrikv.Option) []distrikv.Result {
+	results := make([]distrikv.Result, len(ops))
+	var calls sync.WaitGroup
+	calls.Add(len(ops))
+	for i := range ops {
+		go func(i int) {
+			defer calls.Done()
+			result, err := client.Do(ctx, ops[i], opts...)
+			result.Err = err
+			results[i] = result
+		}(i)
+	}
+	calls.Wait()
+	return results
 }
 
 func runAtomically(ctx context.Context, ops []distrikv.Op, opts []distrikv.Option) []distrikv.Result {

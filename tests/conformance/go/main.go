@@ -1,6 +1,7 @@
-// The Go client behind the lines of driver.mjs. Usage: driver TIMEOUT
+// The Go client behind the lines of driver.mjs. Usage: driver TIMEOUT stream|no-stream
 //
 // It rereads DISTRIKV_CREDENTIALS for each connection, because the chaos test rotates the CA.
+// DRIVER_TOKEN replaces that file's token.
 package main
 
 import (
@@ -10,8 +11,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
-	"net/http"
 	"os"
 	"time"
 
@@ -54,19 +53,25 @@ func must[T any](value T, err error) T {
 
 func credentials() (file struct{ CA, Token string }) {
 	check(json.Unmarshal(must(os.ReadFile(credentialsFile)), &file))
+	if token := os.Getenv("DRIVER_TOKEN"); token != "" {
+		file.Token = token
+	}
 	return file
 }
 
-func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(credentials().CA))
-	return (&tls.Dialer{Config: &tls.Config{RootCAs: roots}}).DialContext(ctx, network, address)
+// verify replaces the usual check, whose CAs are fixed. With a Transport of its own, the client would open no stream.
+func verify(state tls.ConnectionState) error {
+	options := x509.VerifyOptions{DNSName: state.ServerName, Roots: x509.NewCertPool()}
+	options.Roots.AppendCertsFromPEM([]byte(credentials().CA))
+	_, err := state.PeerCertificates[0].Verify(options)
+	return err
 }
 
 func useNodes(endpoints []string) {
-	scheme, config := "http://", distrikv.Config{Timeout: must(time.ParseDuration(os.Args[1]))}
+	scheme, config := "http://", distrikv.Config{Timeout: must(time.ParseDuration(os.Args[1])), DisableStream: os.Args[2] == "no-stream"}
 	if credentialsFile != "" {
-		scheme, config.Transport, config.Token = "https://", &http.Transport{DialTLSContext: dialTLS}, credentials().Token
+		scheme, config.Token = "https://", credentials().Token
+		config.TLS = &tls.Config{InsecureSkipVerify: true, VerifyConnection: verify}
 	}
 	for _, endpoint := range endpoints {
 		config.Nodes = append(config.Nodes, scheme+endpoint)
