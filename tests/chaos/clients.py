@@ -142,13 +142,16 @@ class Cpp(doors.Cpp):
 
 
 class ImpatientDriver(Cpp, Impatient):
+    splits_batches = False  # it sends the operations of a batch that is not atomic as concurrent calls
+
     def _ask(self, line: str) -> str:
+        line = f'{{"concurrent": true, {line[1:]}' if self.splits_batches else line
         return super()._ask(f'{{"patience_us": {math.ceil(self.patience_s * 1e6)}, {line[1:]}' if self.patience_s else line)
 
 
 class TypeScript(ImpatientDriver, typescript_door.TypeScript):
-    def __init__(self, hosts: Hosts, name: str) -> None:
-        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S, name)  # an attempt gets only a quarter
+    def __init__(self, hosts: Hosts, name: str, token: str = "") -> None:
+        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S, name, token=token)  # an attempt gets only a quarter
 
 
 def typescript(hosts: Hosts, choice: int) -> list[TypeScript]:
@@ -157,8 +160,8 @@ def typescript(hosts: Hosts, choice: int) -> list[TypeScript]:
 
 
 class Go(ImpatientDriver, go_door.Go):
-    def __init__(self, hosts: Hosts) -> None:
-        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S)
+    def __init__(self, hosts: Hosts, token: str = "") -> None:
+        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S, token=token)
 
 
 def go(hosts: Hosts) -> list[Go]:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
 TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates", "fenced out", "waits", "scans", "events", "gaps",
+          "stream calls from Node", "stream calls from Go", "revoked streams",
           "abandoned calls", "interrupted calls", "jobs", "retaken jobs", "dead jobs", "certain pauses", "snoozes", "revivals",
           "jobs in loops", "disturbed loops",
           "drills", "rolled-back folders", "rolled-back migrations", "rolled-back seats", "conflicts", "files set aside",

@@ -21,6 +21,7 @@ from job_load import JobLoad
 from job_loops import JobLoops
 from journal import Journal
 from nodes import PATIENCE_S, PROGRAMS, eventually, request
+from stream_calls import StreamCalls
 from transaction_load import TransactionLoad
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
@@ -62,7 +63,7 @@ class Load:
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
                  clients.CommandLine(hosts, PROGRAMS), clients.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
-                 *clients.typescript(hosts, seed), *clients.go(hosts)]
+                 *clients.typescript(hosts, 1), *(clients.typescript(hosts, 0) if seed % 2 == 0 else ()), *clients.go(hosts)]
         kinds.append(copy.copy(kinds[0]))  # a second thread on the same Python client
         kinds[-1].session = distrikv.Session()
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)
@@ -72,6 +73,7 @@ class Load:
         self._threads = [journal.repeat(worker.step, 0.1 if worker.client.name == "cli" else 0.02, self._stop)
                          for worker in self.workers]
         self.transactions = TransactionLoad(hosts, tools, seed, journal, self._stop)
+        self._stream_calls = StreamCalls([*kinds, *self.transactions.doors], hosts, journal)
 
     def _store_fixed(self) -> tuple[float, float]:
         body = json.dumps({"operations": [
@@ -111,6 +113,7 @@ class Load:
     def await_progress(self) -> None:
         if self.transactions:
             self.transactions.await_progress()
+        self._stream_calls.count()
 
     def finish(self, folder: pathlib.Path, allows_gaps: bool, allows_refused_deletes: bool) -> None:
         self._stop.set()
@@ -129,6 +132,7 @@ class Load:
             self.transactions.finish(folder)
             self.history.extend(self.transactions.acknowledged_puts())
             keys += map(str.encode, self.transactions.final)
+        self._stream_calls.check_healed()
         coordination.join()
         interrupted.join()
         self._check_watches(allows_gaps)

@@ -35,10 +35,10 @@ class TransactionLoad:
         self.history: list[isolation.Transaction] = []
         self.final: isolation.State = {}
         first = f"{hosts()[0]}:7001"
-        kinds = [doors.Python(first, clients.TIMEOUT_S), doors.Asyncio(first, clients.TIMEOUT_S),
-                 clients.Cpp(first, str(tools / "conformance_driver")), clients.Http(hosts, random.Random(f"{seed} http transactions")),
-                 *clients.typescript(hosts, seed + 1), *clients.go(hosts)]
-        self.tellers = [Teller(Transactor(door), random.Random(f"{seed} {door.name} teller"), self.history, journal) for door in kinds]
+        self.doors = [doors.Python(first, clients.TIMEOUT_S), doors.Asyncio(first, clients.TIMEOUT_S),
+                      clients.Cpp(first, str(tools / "conformance_driver")), clients.Http(hosts, random.Random(f"{seed} http transactions")),
+                      *clients.typescript(hosts, seed + 1), *clients.go(hosts)]
+        self.tellers = [Teller(Transactor(door), random.Random(f"{seed} {door.name} teller"), self.history, journal) for door in self.doors]
         self._threads: list[threading.Thread] = []
         self._is_overtime = False
         for teller in self.tellers:

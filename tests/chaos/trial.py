@@ -33,6 +33,7 @@ from lost_writes import LostWrites
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT
 from quota_load import QuotaLoad
+from revoked_streams import RevokedStreams
 from soak import soak
 from strangers import Strangers
 from unattended import unattended
@@ -90,9 +91,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
                journal.repeat(faults.inject, 1.0, stop),
                journal.repeat(functools.partial(recovery.monitor, cluster, choice("monitor")), 0.1, stop)]
-    users = Users(cluster, commands, choice("users"))
+    users, revoked = Users(cluster, commands, choice("users")), RevokedStreams(cluster, commands, choice("revoked streams"))
     if secure:
-        threads.append(journal.repeat(users.change_one, 1.5, stop))
+        threads += [journal.repeat(users.change_one, 1.5, stop), journal.repeat(revoked.revoke_one, 3, stop)]
     compression.start()
     time.sleep(seconds)
     faults.rest_s = OVERTIME_REST_S
@@ -115,6 +116,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         recovery.check_nothing_is_locked(cluster)
         restores = journal.spawn(lambda: backups.check(choice("restore"), 1 + int(seconds) // 20))
         users.check()
+        if secure:
+            revoked.check()
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue

@@ -66,6 +66,8 @@ class Worker:
             self.steps[self.increment_many] = 1
         if isinstance(client, clients.Impatient):
             self.steps[self.give_up] = 4
+        if isinstance(client, clients.ImpatientDriver):
+            self.steps[self.call_concurrently] = 6
 
     def step(self) -> None:
         self.attempt(self.choice.choices(list(self.steps), list(self.steps.values()))[0])
@@ -110,6 +112,14 @@ class Worker:
         if not self.attempt(self.choice.choice([self.contend, self.insert_and_delete, self.transfer, self.increment_once, self.read_fixed])):
             self.journal.count("abandoned calls")
         self.client.patience_s = None
+
+    def call_concurrently(self) -> None:
+        """Another step, whose operations are calls of their own. They share the streams, and each must get its own answer."""
+        self.client.splits_batches = True
+        try:
+            self.choice.choice([self.insert_and_delete, self.insert_and_delete, self.read_fixed, self.give_up])()
+        finally:
+            self.client.splits_batches = False
 
     def contend(self) -> None:
         """All clients share a few keys. These change every 4 s, which bounds the unknown outcomes of one key."""
