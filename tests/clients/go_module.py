@@ -110,16 +110,19 @@ class CurrentGo(SystemGo):
 class RealNodes(SystemTest):
     """Under the race detector."""
 
-    def door(self, cluster: Cluster, timeout: float, names: Callable[[], str] = lambda: "abc") -> go_door.Go:
-        door = go_door.Go(lambda: [f"{cluster.hosts[name]}:8080" for name in names()], timeout, race=True)
+    def door(self, cluster: Cluster, timeout: float, names: Callable[[], str] = lambda: "abc", stream: bool = True) -> go_door.Go:
+        door = go_door.Go(lambda: [f"{cluster.hosts[name]}:8080" for name in names()], timeout, race=True, stream=stream)
         self.addCleanup(lambda: self.assertEqual(door.process.returncode, 0))
         return self.enterContext(contextlib.closing(door))
 
     def test_the_conformance_cases(self) -> None:
         cluster = self.cluster()
-        door, other = self.door(cluster, PATIENCE_S), self.enterContext(distrikv.Client(cluster.rpc("a"), PATIENCE_S))
-        outcomes = {case: conformance.run(case, door, other) for case in conformance.CASES}
-        self.assertEqual([case.__name__ for case, outcome in outcomes.items() if outcome == "FAILED"], [])
+        other = self.enterContext(distrikv.Client(cluster.rpc("a"), PATIENCE_S))
+        for stream in True, False:
+            door = self.door(cluster, PATIENCE_S, stream=stream)
+            outcomes = {case: conformance.run(case, door, other) for case in conformance.CASES}
+            self.assertEqual([case.__name__ for case, outcome in outcomes.items() if outcome == "FAILED"], [], door.name)
+            self.assertIsNone(door.transport_problem())
 
     def test_counters_a_watch_and_a_lock_survive_a_frozen_node(self) -> None:
         cluster, known = self.cluster(), "a"  # the watch and the lock begin there
