@@ -74,7 +74,15 @@ test("a process that was suspended opens a new stream, for which all its calls w
   const [node, client] = await opened(t);
   node.carry = (call) => call.stream === node.streams[0] || serve(call);
   skipTime(t, 13_000);
-  await Promise.all(numbers(300).map((key) => client.put(key, "v")));
+  const { upgrade } = node;
+  let more;
+  node.upgrade = (request, socket) => {
+    skipTime(t, 1000); // the application blocks the event loop
+    more = client.put("more", "v");
+    upgrade(request, socket);
+  };
+  await Promise.all(numbers(299).map((key) => client.put(key, "v")));
+  await more;
   assert.deepEqual([node.streams.length, node.carried.length, node.calls], [2, 300, []]);
   await node.streams[0].closed;
 });

@@ -35,8 +35,8 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   /** The node's clock minus performance.now(), or less. */
   #clockOffsetMs = 0;
   #openingMs = 0;
-  /** Since the first call that was sent after the last success. It counts ticks, because a blocked event loop is no fault of the node. */
-  #unservedMs: number | undefined;
+  /** Since the upgrade, or the first call after the last success, was sent. It counts ticks, because a blocked event loop is not the node's fault. */
+  #unservedMs: number | undefined = 0;
   /** Sent since the node's last message. */
   #unheardBytes = 0;
   /** Of the calls that are sent and open. */
@@ -60,7 +60,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
 
   /** Whether it has been opening for so long that new calls should not wait for it. */
   get isLate(): boolean {
-    return this.state === "opening" && this.since.elapsedMs > this.patienceMs;
+    return this.state === "opening" && (this.#unservedMs ?? 0) > this.patienceMs;
   }
 
   get #isIdle(): boolean {
@@ -107,6 +107,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     this.state = "open";
     this.#clockOffsetMs = -performance.now();
     this.#openingMs = this.since.elapsedMs;
+    this.#unservedMs = undefined;
     this.#socket.keepProcessAlive(this.#calls.size > 0);
     this.#flush();
   }
@@ -244,11 +245,10 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
       carried.isOld = true;
     }
     this.#oldestServed = Infinity;
-    if (this.#unservedMs !== undefined) this.#unservedMs += STALL_MS;
-    const servesNobody = (this.#unservedMs ?? 0) > this.patienceMs + 2 * this.#openingMs;
+    const unservedMs = this.#unservedMs === undefined ? 0 : (this.#unservedMs += STALL_MS);
     // An upgrade keeps the process alive, so it ends soon after its last caller has left.
-    const opensInVain = this.isLate && (this.#calls.size === 0 || this.since.elapsedMs >= IDLE_CONNECTION_MS);
-    if (servesNobody || opensInVain) this.noteSilence();
+    const opensInVain = this.isLate && (this.#calls.size === 0 || unservedMs >= IDLE_CONNECTION_MS);
+    if (opensInVain || (this.state === "open" && unservedMs > this.patienceMs + 2 * this.#openingMs)) this.noteSilence();
     else if (this.state === "open" && this.#isIdle) this.#retire();
   }
 }
