@@ -37,9 +37,9 @@ class Calls(ScenarioTest):
     def increment_all(self, application: Application, fault: Callable[[], None] = lambda: None) -> list[Call]:
         """One wave, with the fault while it runs."""
         calls = application.start_all(Call("increment", key) for key in COUNTERS)
+        self.waves += 1
         fault()
         self.assertEqual(failures(calls)[:3], [])
-        self.waves += 1
         return calls
 
     def increment_during(self, application: Application, work: Callable[[], object]) -> None:
@@ -216,7 +216,7 @@ class Calls(ScenarioTest):
         for port, refusal in enumerate(["", *refusals], 8010):
             with self.subTest(refusal):
                 url = self.start_nginx(f"location / {{ proxy_pass NODE; }} {refusal}", port)
-                application = self.application("a", url=url, is_offered_stream=False)
+                application = self.application("a", FAILOVER_TIMEOUT_MS, url=url, is_offered_stream=False)
                 for _ in range(4):
                     self.increment_all(application)
                 upgrades = self.proxied_requests(port).count("GET /v1/stream")
