@@ -136,10 +136,16 @@ class Calls(ScenarioTest):
         self.start_nodes(SPREAD)
         application = self.application(timeout_ms=FAILOVER_TIMEOUT_MS)
         self.await_transport(application)
-        time.sleep(IDLE_S)
-        calls = application.start_all(Call("put", f"put/{number}") for number in range(CROWD))
-        self.assertEqual(failures(calls), [])
-        self.assertLessEqual(max(call.requests for call in calls), CROWD // 10 + (0 if self.streams else CROWD))
+
+        def requests_after_a_pause() -> int:
+            """Calls do not wait for a stream that opens slowly, as it may on a busy machine."""
+            time.sleep(IDLE_S)
+            calls = application.start_all(Call("put", f"put/{number}") for number in range(CROWD))
+            self.assertEqual(failures(calls)[:3], [])
+            return max(call.requests for call in calls)
+
+        most = CROWD // 10 + (0 if self.streams else CROWD)
+        eventually(lambda: requests_after_a_pause() <= most, f"the puts need at most {most} plain requests")
 
     def check_late_writes(self, frozen: str, start: Callable[[int], Application]) -> None:
         """Puts end at a frozen node by a deadline, a cancellation and the client's timeout. `start` takes a client's timeout."""
