@@ -210,3 +210,11 @@ test("the client follows a new primary once a message has a newer topology versi
     });
   }
 });
+
+test("a session with a number beyond 64 bits takes a plain request, also if it has changed since the call began", async (t) => {
+  const [node, client] = await opened(t);
+  const [huge, session] = ["9".repeat(20), new kv.Session()];
+  const gets = [new kv.Session(`${huge};`), session, undefined].map((one) => client.get("k", { session: one }));
+  session.merge(`1;1:1-${huge}`);
+  assert.deepEqual([await Promise.all(gets), node.calls.length, node.carried.length], [["k", "k", "k"], 2, 1]);
+});

@@ -153,22 +153,31 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
         this.#socket.send(packed(values));
         [values, bytes] = [[], 0];
       }
-      values.push(isCancel ? cancelValue(next) : this.#start(next, nowMs));
+      const value = isCancel ? cancelValue(next) : this.#start(next, nowMs);
+      if (value === undefined) continue;
+      values.push(value);
       bytes += more;
     }
     this.#outbox = [];
     if (values.length > 0) this.#socket.send(packed(values));
   };
 
-  /** A write's deadline allows for the upload of the calls ahead of it, because its timeout does too. */
+  /** A write's deadline allows for the upload of the calls ahead of it, because its timeout does too. Undefined if the call has failed. */
   #start(carried: CarriedCall, nowMs: number): unknown {
     const { id, call, timeoutMs } = carried;
     const deadlineMs = call.batch.kind === "write" ? nowMs + timeoutMs + 1000 * Math.floor(this.#openBytes / SLOWEST_BYTES_PER_S) : 0;
+    let value: unknown;
+    try {
+      value = callValue(id, deadlineMs, call);
+    } catch (error) {
+      carried.abort(error);
+      return undefined;
+    }
     carried.isSent = true;
     this.#openBytes += call.bytes;
     this.#unheardBytes += call.bytes;
     this.#unservedMs ??= 0;
-    return callValue(id, deadlineMs, call);
+    return value;
   }
 
   #deliver(reply: Reply): void {

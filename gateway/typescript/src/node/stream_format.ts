@@ -135,11 +135,11 @@ export function callOf(batch: Batch): StreamCall | undefined {
 }
 
 function sessionOf(token: string): SessionState {
-  const positions = [...token.matchAll(/(\d+):(\d+)-(\d+)/g)].map((match) => match.slice(1).map((digits) => BigInt(digits)));
-  return [token === "new" ? 0 : BigInt(token.slice(0, token.indexOf(";"))), positions];
+  const positions = [...token.matchAll(/(\d+):(\d+)-(\d+)/g)].map((match) => match.slice(1).map(integerIn));
+  return [token === "new" ? 0 : integerIn(token.slice(0, token.indexOf(";"))), positions];
 }
 
-/** For packed(). */
+/** For packed(). Throws NotCarried for an invalid session. */
 export function callValue(id: number, deadlineMs: number, { batch: { idempotencyKey = "", session }, body }: StreamCall): unknown {
   const request = [1, 1, integer(id), 0, 0, body];
   if (session) request.push(sessionOf(session.toString()));
