@@ -218,3 +218,9 @@ test("a session with a number beyond 64 bits takes a plain request, also if it h
   session.merge(`1;1:1-${huge}`);
   assert.deepEqual([await Promise.all(gets), node.calls.length, node.carried.length], [["k", "k", "k"], 2, 1]);
 });
+
+test("an idempotency key that is a number takes a plain request", async (t) => {
+  const [node, client] = await opened(t);
+  await client.put("k", "v", { idempotencyKey: 42 });
+  assert.deepEqual([node.carried, node.calls[0].request.headers["idempotency-key"]], [[], "42"]);
+});

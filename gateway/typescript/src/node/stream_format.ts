@@ -112,8 +112,8 @@ function bytesOf(data: unknown): number {
 
 export function callOf(batch: Batch): StreamCall | undefined {
   const { operations, atomic, kind, fromReplica, ack, idempotencyKey: name, session } = batch;
-  // HTTP drops the spaces around a key, and the node drops its quotes.
-  if (name !== undefined && (name.length > 255 || !/^[^ "](.*[^ ])?$/.test(name))) return undefined;
+  // HTTP turns a number into text, and drops the spaces around a key. The node drops its quotes.
+  if (name !== undefined && (typeof name !== "string" || name.length > 255 || !/^[^ "](.*[^ ])?$/.test(name))) return undefined;
   let bytes = FIXED_BYTES + (name?.length ?? 0) + (session?.toString().length ?? 0);
   for (const { fields } of operations) {
     bytes += FIXED_BYTES + bytesOf(fields.key ?? fields.prefix) + bytesOf(fields.value) + bytesOf(fields.if_value) + bytesOf(fields.content_type);
