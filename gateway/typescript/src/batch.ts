@@ -46,7 +46,7 @@ export function batchRequest(nodes: Nodes, batch: Batch): HttpRequest {
 /** A session must see each reply, and an urgent call must not queue behind others on a stream. */
 function headStartOf(nodes: Nodes, batch: Batch, { signal, timeoutMs, session, isUrgent }: BatchOptions): HeadStart | undefined {
   if (session !== undefined || isUrgent === true || signal?.aborted) return undefined;
-  return nodes.headStart(batch, timeoutMs === undefined ? nodes.timeoutMs : checkedTimeout(timeoutMs));
+  return nodes.headStart(batch, checkedTimeout(timeoutMs ?? nodes.timeoutMs));
 }
 
 function valuesOf(operations: readonly Operation[], results: ResultJson[]): unknown[] {

@@ -224,3 +224,8 @@ test("an idempotency key that is a number takes a plain request", async (t) => {
   await client.put("k", "v", { idempotencyKey: 42 });
   assert.deepEqual([node.carried, node.calls[0].request.headers["idempotency-key"]], [[], "42"]);
 });
+
+test("a timeout of null is the client's", async (t) => {
+  const [, client] = await opened(t);
+  assert.equal(await client.get("k", { timeoutMs: null }), "k");
+});
