@@ -71,7 +71,7 @@ export function failureOf({ error, status, etag }: ResultJson): DistriKVError | 
   return error && error.code !== "not_found" ? errorOf(status, error, etag && fromEtag(etag)) : undefined;
 }
 
-export async function executeAtomically(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<unknown[]> {
+export async function executeAtomically(nodes: Nodes, [...operations]: readonly Operation[], options: BatchOptions): Promise<unknown[]> {
   if (operations.length === 0) return [];
   const batch = batchOf(nodes, operations, true, options);
   const headStart = headStartOf(nodes, batch, options);
@@ -140,7 +140,8 @@ async function executeWithRetries(nodes: Nodes, batch: Batch, options: BatchOpti
   return all.map((progress) => progress.finish(call.isInDoubt, callError));
 }
 
-export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
+/** It copies the array, as executeAtomically() does, because the caller may reuse that. */
+export async function execute(nodes: Nodes, [...operations]: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
   if (operations.length === 0) return [];
   const batch = batchOf(nodes, operations, false, options);
   const headStart = headStartOf(nodes, batch, options);

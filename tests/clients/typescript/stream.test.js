@@ -229,3 +229,14 @@ test("a timeout of null is the client's", async (t) => {
   const [, client] = await opened(t);
   assert.equal(await client.get("k", { timeoutMs: null }), "k");
 });
+
+test("a caller may reuse its array of operations at once", async (t) => {
+  const [node, client] = await opened(t);
+  for (const method of ["execute", "executeAtomically"]) {
+    const operations = [kv.op.put("k", "v")];
+    const results = client[method](operations);
+    operations.length = 0;
+    assert.equal((await results).length, 1);
+  }
+  assert.deepEqual([node.carried.length, node.streams.length], [2, 1]);
+});
