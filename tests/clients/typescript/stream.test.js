@@ -240,3 +240,9 @@ test("a caller may reuse its array of operations at once", async (t) => {
   }
   assert.deepEqual([node.carried.length, node.streams.length], [2, 1]);
 });
+
+test("a failed check of a prefix has no version", async (t) => {
+  const [node, client] = await opened(t);
+  node.carry = ({ reply }) => reply([[14, "changed", 7, 8]]);
+  await assert.rejects(client.executeAtomically([kv.op.checkPrefix("p", "1-1")]), { name: "ConditionFailed", version: undefined });
+});

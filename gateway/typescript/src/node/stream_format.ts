@@ -169,9 +169,10 @@ const etagOf = (epoch: Integer, seq: Integer): string => `"${String(epoch)}-${St
 const ttlIn = (ms: Integer | undefined): number | undefined => (ms ? Number(ms) : undefined);
 const typeIn = (type: Text | undefined): string | undefined => (type?.length ? type.toString() : undefined);
 
-function failureOf([code, message, epoch = 0, seq = 0]: Failure): ResultJson {
+function failureOf([code, message, epoch = 0, seq = 0]: Failure, prefix?: Bytes): ResultJson {
   const [name, status] = ERRORS[code] ?? ["internal", 500];
-  return { status, etag: epoch || seq ? etagOf(epoch, seq) : undefined, error: { code: name, message: message.toString() } };
+  const etag = prefix === undefined && (epoch || seq) ? etagOf(epoch, seq) : undefined;
+  return { status, etag, error: { code: name, message: message.toString() } };
 }
 
 function successOf({ op, prefix }: Fields, [, epoch, seq, created, value, ttlMs]: Success, ofType: Success | undefined): ResultJson {
@@ -207,7 +208,8 @@ export class Answer implements StreamAnswer {
     let at = 0;
     const results = operations.map((operation) => {
       const [result, ofType] = [all[at++] as Success | Failure, hasType(operation) ? all[at++] : undefined];
-      return result[0] === OK ? successOf(operation.fields, result as Success, ofType as Success | undefined) : failureOf(result as Failure);
+      const { fields } = operation;
+      return result[0] === OK ? successOf(fields, result as Success, ofType as Success | undefined) : failureOf(result as Failure, fields.prefix);
     });
     if (at !== all.length) throw new Error("the reply has the wrong number of results");
     this.json = { results };
