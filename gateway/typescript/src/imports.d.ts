@@ -82,7 +82,7 @@ declare module "ws" {
     on(event: "open", listener: () => void): this;
     on(event: "message", listener: (message: Uint8Array) => void): this;
     on(event: "error", listener: (error: Error) => void): this;
-    on(event: "close", listener: (code: number) => void): this;
+    on(event: "close", listener: (code: number, reason: { toString(): string }) => void): this;
     send(message: Uint8Array): void;
     close(code: number): void;
     terminate(): void;

@@ -127,11 +127,11 @@ test("a write is resent with its key after a refusal or a lost connection, and h
 });
 
 test("a write without an idempotency key is resent after the node's close frame, but not after another end", async (t) => {
-  for (const code of [1000, 1001, 1011]) {
+  for (const [code, reason, isResent] of [[1000, "answered", true], [1001, "answered", true], [1011, "answered"], [1000], [1001]]) {
     const [node, client] = await opened(t, { exactlyOnce: false });
-    node.carry = ({ stream }) => ((node.carry = serve), stream.close(code));
-    await (code === 1011 ? assert.rejects(client.put("k", "v"), kv.UnknownOutcome) : client.put("k", "v"));
-    assert.equal(node.carried.length + node.calls.length, code === 1011 ? 1 : 2);
+    node.carry = ({ stream }) => ((node.carry = serve), stream.close(code, reason));
+    await (isResent ? client.put("k", "v") : assert.rejects(client.put("k", "v"), kv.UnknownOutcome));
+    assert.equal(node.carried.length + node.calls.length, isResent ? 2 : 1);
   }
 });
 

@@ -13,6 +13,8 @@ const MOST_CALL_BYTES = 16 << 10;
 const FIXED_BYTES = 128;
 export const CANCEL_BYTES = 10;
 export const CLOSE_CODES = { normal: 1000, leaving: 1001 };
+/** Tells a node's close frame from a proxy's. Caddy sends 1001 at each reload, although calls are running. */
+export const NODE_CLOSE_REASON = "answered";
 /** Over HTTP, a longer one may be taken for a timestamp. */
 const LONGEST_TTL_MS = 50 * 365 * 86_400_000;
 const [LEAST_COUNT, MOST_COUNT] = [-(2n ** 63n), 2n ** 63n - 1n];

@@ -4,7 +4,7 @@ import { WebSocket } from "ws";
 import type { Outgoing } from "../transport.js";
 import { closeIdleLike, lookup, noteUnanswered } from "./addresses.js";
 import { agentFor, resetIfPossible, USER_AGENT } from "./http_transport.js";
-import { CLOSE_CODES } from "./stream_format.js";
+import { CLOSE_CODES, NODE_CLOSE_REASON } from "./stream_format.js";
 
 export interface SocketEvents {
   onOpen(): void;
@@ -37,7 +37,7 @@ export class StreamSocket {
         end.error ??= error;
         this.close();
       })
-      .on("close", (code) => { events.onEnd({ ...end, code }); });
+      .on("close", (code, reason) => { events.onEnd(reason.toString() === NODE_CLOSE_REASON ? { ...end, code } : end); });
   }
 
   /** Sent, but not yet taken by the kernel. */
