@@ -79,11 +79,12 @@ declare module "ws" {
     });
     on(event: "upgrade", listener: (response: { socket: Socket }) => void): this;
     on(event: "unexpected-response", listener: (request: ClientRequest, response: IncomingMessage) => void): this;
-    on(event: "open", listener: () => void): this;
+    on(event: "open" | "pong", listener: () => void): this;
     on(event: "message", listener: (message: Uint8Array) => void): this;
     on(event: "error", listener: (error: Error) => void): this;
     on(event: "close", listener: (code: number, reason: { toString(): string }) => void): this;
     send(message: Uint8Array): void;
+    ping(): void;
     close(code: number): void;
     terminate(): void;
   }

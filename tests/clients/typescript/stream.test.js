@@ -1,6 +1,7 @@
 // The stream of Node's client, with a mock.
 import assert from "node:assert/strict";
 import http from "node:http";
+import net from "node:net";
 import { test } from "node:test";
 import * as withFetch from "distrikv/fetch";
 import { eventually, kv, outputOf, skipTime } from "./cluster.js";
@@ -150,15 +151,27 @@ test("an abort or a timeout cancels only its own call, and one that has not left
   await other;
 });
 
-test("a cancel that would queue behind unanswered writes resets the connection", async (t) => {
-  const [node, client] = await opened(t);
+test("an aborted write resets the connection if the node ignores a ping", async (t) => {
+  for (const abortMs of [0, 600]) {
+    const [node, client] = await opened(t);
+    const [controller, reset] = [new AbortController(), t.mock.method(net.Socket.prototype, "resetAndDestroy")];
+    node.streams[0].pong = ignore;
+    node.carry = () => setTimeout(() => controller.abort("enough"), abortMs);
+    await assert.rejects(client.put("k", "v", { signal: controller.signal }), isEnough);
+    await node.streams[0].closed;
+    assert.equal(reset.mock.callCount(), 1);
+    reset.mock.restore();
+  }
+});
+
+test("a write that is aborted in a large burst fails no other", async (t) => {
+  const [node, client] = await opened(t, { exactlyOnce: false });
   const controller = new AbortController();
-  let code;
-  node.streams[0].socket.on("error", (error) => ({ code } = error));
-  node.carry = () => node.carried.length === 10 && controller.abort("enough");
-  await Promise.all(numbers(10).map((key) => assert.rejects(client.put(key, "v".repeat(10_000), { signal: controller.signal }), isEnough)));
-  await node.streams[0].closed;
-  assert.equal(code, "ECONNRESET");
+  node.carry = () => node.carried.length === 11 && controller.abort("enough");
+  const others = Promise.all(numbers(10).map((key) => client.put(key, "v".repeat(10_000))));
+  await assert.rejects(client.put("k", "v", { signal: controller.signal }), isEnough);
+  node.carried.forEach(serve);
+  await others;
 });
 
 test("behind a load balancer, a retry after silence takes a new stream, although the old one serves other calls", async (t) => {

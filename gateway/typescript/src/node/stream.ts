@@ -37,8 +37,10 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   #openingMs = 0;
   /** Since the upgrade, or the first call after the last success, was sent. It counts ticks, because a blocked event loop is not the node's fault. */
   #unservedMs: number | undefined = 0;
-  /** Sent since the node's last message. */
-  #unheardBytes = 0;
+  /** Since the first call or cancel of a write that was sent after the node's last message or pong. It counts ticks too. */
+  #unheardMs: number | undefined;
+  /** Whether the cancel of a write is among those. */
+  #hasUnheardCancel = false;
   /** Of the calls that are sent and open. */
   #openBytes = 0;
   /** The lowest id that has succeeded since the last tick. */
@@ -67,6 +69,11 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     return this.#calls.size === 0 && this.since.elapsedMs >= IDLE_CONNECTION_MS;
   }
 
+  /** Whether a cancelled write may be waiting for a broken link. The node has had two ticks to answer a ping. */
+  get #holdsCancelledWrite(): boolean {
+    return this.#hasUnheardCancel && (this.#unheardMs ?? 0) > 2 * (STALL_MS + this.#openingMs);
+  }
+
   /** REQUIRES: it is ready or opening. */
   send(call: StreamCall, timeoutMs: number): StreamTransfer {
     const carried = new CarriedCall(this, ++this.#lastId, call, timeoutMs);
@@ -85,10 +92,11 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
       const isFirst = this.#outbox.push(carried.id) === 1;
       if (carried.call.batch.kind !== "write") {
         if (isFirst) afterThisTurn(this.#flush);
-      } else if (Math.max(this.#socket.bufferedBytes, this.#unheardBytes) > MOST_MESSAGE_BYTES) {
-        this.#socket.reset();
       } else {
-        this.#socket.send(packed([cancelValue(this.#outbox.pop() as number)]));
+        this.#unheardMs ??= 0;
+        this.#hasUnheardCancel = true;
+        if (this.#socket.bufferedBytes > MOST_MESSAGE_BYTES || this.#holdsCancelledWrite) this.#socket.reset();
+        else this.#socket.send(packed([cancelValue(this.#outbox.pop() as number)]));
       }
     }
     this.#forget(carried);
@@ -112,8 +120,13 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     this.#flush();
   }
 
+  onHeard(): void {
+    this.#unheardMs = undefined;
+    this.#hasUnheardCancel = false;
+  }
+
   onMessage(message: Uint8Array): void {
-    this.#unheardBytes = 0;
+    this.onHeard();
     try {
       const values = unpacked(message);
       const [timeMs, topologyVersion] = values[0];
@@ -175,7 +188,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     }
     carried.isSent = true;
     this.#openBytes += call.bytes;
-    this.#unheardBytes += call.bytes;
+    this.#unheardMs ??= 0;
     this.#unservedMs ??= 0;
     return value;
   }
@@ -229,7 +242,8 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     this.state = state;
     this.since = new Stopwatch();
     clearTimeout(this.#timer);
-    this.#socket.close();
+    if (this.#hasUnheardCancel) this.#socket.reset();
+    else this.#socket.close();
     for (const { isSent, reject } of this.#calls.values()) reject(isSent || wasOpening ? reason : new NotCarried("the stream has ended"));
     this.#calls.clear();
   }
@@ -254,6 +268,9 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
       carried.isOld = true;
     }
     this.#oldestServed = Infinity;
+    if (this.#unheardMs === 0) this.#socket.ping();
+    if (this.#unheardMs !== undefined) this.#unheardMs += STALL_MS;
+    if (this.#holdsCancelledWrite) this.#socket.reset();
     const unservedMs = this.#unservedMs === undefined ? 0 : (this.#unservedMs += STALL_MS);
     // An upgrade keeps the process alive, so it ends soon after its last caller has left.
     const opensInVain = this.isLate && (this.#calls.size === 0 || unservedMs >= IDLE_CONNECTION_MS);

@@ -9,6 +9,8 @@ import { CLOSE_CODES, NODE_CLOSE_REASON } from "./stream_format.js";
 export interface SocketEvents {
   onOpen(): void;
   onMessage(message: Uint8Array): void;
+  /** A pong has arrived. */
+  onHeard(): void;
   /** The last event. `status` is that of a refused upgrade, and `code` that of the node's close frame. */
   onEnd(end: { error?: Error; status?: number; code?: number }): void;
 }
@@ -33,6 +35,7 @@ export class StreamSocket {
       })
       .on("open", () => { events.onOpen(); })
       .on("message", (message) => { events.onMessage(message); })
+      .on("pong", () => { events.onHeard(); })
       .on("error", (error) => {
         end.error ??= error;
         this.close();
@@ -52,6 +55,10 @@ export class StreamSocket {
 
   send(message: Uint8Array): void {
     this.#webSocket.send(message);
+  }
+
+  ping(): void {
+    this.#webSocket.ping();
   }
 
   keepProcessAlive(keeps: boolean): void {
