@@ -259,3 +259,10 @@ test("a failed check of a prefix has no version", async (t) => {
   node.carry = ({ reply }) => reply([[14, "changed", 7, 8]]);
   await assert.rejects(client.executeAtomically([kv.op.checkPrefix("p", "1-1")]), { name: "ConditionFailed", version: undefined });
 });
+
+test("slow commits do not take a new stream each", async (t) => {
+  const [node, client] = await opened(t);
+  node.carry = (call) => setTimeout(serve, 450, call);
+  for (const key of numbers(5)) await client.put(key, "v");
+  assert.ok(node.streams.length <= 4, `${node.streams.length} streams`);
+});

@@ -47,7 +47,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   #oldestServed = Infinity;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** New calls leave it if it has served none for `patienceMs`. Each failure doubles that, and a success resets it. */
+  /** New calls leave it if it has served none for `patienceMs`. Each failure doubles that, and a prompt success resets it. */
   constructor(target: Pick<Outgoing, "node" | "headers">, agent: Agent | undefined, public patienceMs = LATE_CONNECTION_MS) {
     this.#node = target.node;
     this.#socket = new StreamSocket(target, agent, this);
@@ -208,10 +208,10 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     this.#forget(carried);
   }
 
-  #noteServed({ id }: CarriedCall): void {
+  #noteServed({ id, isOld }: CarriedCall): void {
     this.#unservedMs = undefined;
     this.#oldestServed = Math.min(this.#oldestServed, id);
-    this.patienceMs = LATE_CONNECTION_MS;
+    if (!isOld) this.patienceMs = LATE_CONNECTION_MS;
   }
 
   #forget({ id, isSent, call }: CarriedCall): void {
