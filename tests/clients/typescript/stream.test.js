@@ -266,3 +266,13 @@ test("slow commits do not take a new stream each", async (t) => {
   for (const key of numbers(5)) await client.put(key, "v");
   assert.ok(node.streams.length <= 4, `${node.streams.length} streams`);
 });
+
+test("a call still times out after fake timers have come and gone", async (t) => {
+  const [node, client] = await opened(t);
+  const { setTimeout: realSetTimeout } = globalThis;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  await new Promise((resolve) => realSetTimeout(resolve, 150));
+  t.mock.timers.reset();
+  node.carry = node.handle = ignore;
+  await assert.rejects(client.get("k", { timeoutMs: 1000, signal: AbortSignal.timeout(30_000) }), kv.Unavailable);
+});

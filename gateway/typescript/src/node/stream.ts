@@ -46,6 +46,8 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   /** The lowest id that has succeeded since the last tick. */
   #oldestServed = Infinity;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** The function that has set it. A test may have removed its fake timers since, which then never fire. */
+  #timerSource: unknown;
 
   /** New calls leave it if it has served none for `patienceMs`. Each failure doubles that, and a prompt success resets it. */
   constructor(target: Pick<Outgoing, "node" | "headers">, agent: Agent | undefined, public patienceMs = LATE_CONNECTION_MS) {
@@ -78,6 +80,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   send(call: StreamCall, timeoutMs: number): StreamTransfer {
     const carried = new CarriedCall(this, ++this.#lastId, call, timeoutMs);
     const isAlone = this.#calls.size === 0;
+    if (this.#timerSource !== setTimeout) this.#setTimer();
     if (isAlone) this.#socket.keepProcessAlive(true);
     this.#calls.set(carried.id, carried);
     // A lone caller should not pay for a turn of the event loop.
@@ -250,10 +253,13 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
 
   /** One timer serves all calls, because a timer for each would cost as much CPU time as the call. */
   #setTimer(): void {
-    this.#timer = setTimeout(() => {
+    this.#timerSource = setTimeout;
+    const timer = setTimeout(() => {
+      if (this.#timer !== timer) return;
       this.#setTimer();
       this.#tick();
     }, STALL_MS);
+    this.#timer = timer;
     (this.#timer as { unref?(): void } | undefined)?.unref?.();
   }
 
