@@ -33,6 +33,7 @@ declare module "node:http" {
   }
 
   export interface Agent {
+    readonly createConnection?: unknown;
     readonly freeSockets?: Record<string, Socket[]>;
     destroy(): void;
   }
@@ -59,7 +60,7 @@ declare module "node:http" {
   }
 
   export function request(options: {
-    method: string; hostname: string; port: string; path: string; headers: Record<string, string>; agent: Agent; lookup: LookupFunction;
+    method: string; hostname: string; port: string; path: string; headers: Record<string, string>; agent: Agent; lookup?: LookupFunction;
   }): ClientRequest;
 }
 
@@ -75,7 +76,7 @@ declare module "ws" {
     readonly readyState: number;
     readonly bufferedAmount: number;
     constructor(url: string, options: {
-      agent: Agent; headers: object; lookup: LookupFunction; perMessageDeflate: false; finishRequest(request: ClientRequest): void;
+      agent: Agent; headers: object; lookup?: LookupFunction; perMessageDeflate: false; finishRequest(request: ClientRequest): void;
     });
     on(event: "upgrade", listener: (response: { socket: Socket }) => void): this;
     on(event: "unexpected-response", listener: (request: ClientRequest, response: IncomingMessage) => void): this;

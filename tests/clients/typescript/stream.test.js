@@ -276,3 +276,10 @@ test("a call still times out after fake timers have come and gone", async (t) =>
   node.carry = node.handle = ignore;
   await assert.rejects(client.get("k", { timeoutMs: 1000, signal: AbortSignal.timeout(30_000) }), kv.Unavailable);
 });
+
+test("an agent may add its own lookup", async (t) => {
+  const [node, agent, hasLookup] = [await streamingNode(t), new http.Agent(), []];
+  agent.createConnection = (options) => (hasLookup.push("lookup" in options), net.createConnection(options));
+  await connect(node, { agent }).get("k");
+  assert.deepEqual(hasLookup, [false, false]);
+});

@@ -18,6 +18,11 @@ export function agentFor(isSecure: boolean, given: http.Agent | undefined): http
   return given ?? (isSecure ? httpsAgent : httpAgent);
 }
 
+/** An agent with its own createConnection() may add a lookup unless there is one, as cacheable-lookup does. */
+export function lookupFor({ createConnection }: http.Agent): { lookup?: http.LookupFunction } {
+  return createConnection === httpAgent.createConnection || createConnection === httpsAgent.createConnection ? { lookup } : {};
+}
+
 export function resetIfPossible(socket: http.Socket | null | undefined): void {
   try {
     if (socket?.readyState === "open") socket.resetAndDestroy();
@@ -100,7 +105,7 @@ export function httpTransport(given: http.Agent | undefined): Transport {
     endpoints.set(node, endpoint);
     const { isSecure, hostname, port, prefix } = endpoint;
     const agent = agentFor(isSecure, given);
-    const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent, lookup });
+    const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent, ...lookupFor(agent) });
     request.setHeader("User-Agent", USER_AGENT);
     return new HttpTransfer(request.end(body), agent);
   };

@@ -2,8 +2,8 @@
 import type { Agent, ClientRequest, Socket } from "node:http";
 import { WebSocket } from "ws";
 import type { Outgoing } from "../transport.js";
-import { closeIdleLike, lookup, noteUnanswered } from "./addresses.js";
-import { agentFor, resetIfPossible, USER_AGENT } from "./http_transport.js";
+import { closeIdleLike, noteUnanswered } from "./addresses.js";
+import { agentFor, lookupFor, resetIfPossible, USER_AGENT } from "./http_transport.js";
 import { CLOSE_CODES, NODE_CLOSE_REASON } from "./stream_format.js";
 
 export interface SocketEvents {
@@ -27,7 +27,8 @@ export class StreamSocket {
     const headers = { "User-Agent": USER_AGENT, ...(Authorization && { Authorization }) };
     const finishRequest = (request: ClientRequest): void => { this.#request = request.end(); };
     const end: Parameters<SocketEvents["onEnd"]>[0] = {};
-    this.#webSocket = new WebSocket(`${node}/v1/stream`, { agent: this.#agent, headers, lookup, finishRequest, perMessageDeflate: false })
+    const options = { agent: this.#agent, headers, ...lookupFor(this.#agent), finishRequest, perMessageDeflate: false } as const;
+    this.#webSocket = new WebSocket(`${node}/v1/stream`, options)
       .on("upgrade", ({ socket }) => { this.#socket = socket; })
       .on("unexpected-response", (_, { statusCode }) => {
         end.status = statusCode;
