@@ -187,6 +187,7 @@ class Package(SystemTest):
         self.require("bun")
         self.assertEqual(self.output("bun", "entry.js", cluster=self.shared), "fetch\n")
         self.output("bun", "runtime.js", cluster=self.shared)
+        self.output("bun", "node_in_bun.js", cluster=self.shared)
         self.output("env", "BUN_CONFIG_MAX_HTTP_REQUESTS=1000", "bun", "runtime.js", cluster=self.shared)
 
     def test_jest(self) -> None:

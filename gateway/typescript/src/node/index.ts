@@ -26,7 +26,8 @@ export class Client extends FetchClient {
   constructor(options: ClientOptions) {
     const { agent, stream, ...common } = checkedOptions("client", options, ["agent", "stream"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
-    const streams = stream === false ? undefined : streamsOf(agent);
+    // Bun replaces ws by a WebSocket that does not show its socket, and so keeps the process alive.
+    const streams = stream === false || "Bun" in globalThis ? undefined : streamsOf(agent);
     super(common, common.fetch ? { sha256 } : { sha256, transport: httpTransport(agent), streams });
   }
 
