@@ -128,7 +128,7 @@ test("a write is resent with its key after a refusal or a lost connection, and h
 });
 
 test("a write without an idempotency key is resent after the node's close frame, but not after another end", async (t) => {
-  for (const [code, reason, isResent] of [[1000, "answered", true], [1001, "answered", true], [1011, "answered"], [1000], [1001]]) {
+  for (const [code, reason, isResent] of [[1000, "answered", true], [1001, "answered", true], [1008, "answered", true], [1011, "answered"], [1000], [1001]]) {
     const [node, client] = await opened(t, { exactlyOnce: false });
     node.carry = ({ stream }) => ((node.carry = serve), stream.close(code, reason));
     await (isResent ? client.put("k", "v") : assert.rejects(client.put("k", "v"), kv.UnknownOutcome));

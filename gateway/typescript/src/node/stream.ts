@@ -145,7 +145,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     const { syscall } = (error ?? {}) as { syscall?: string };
     if (this.state !== "opening") {
       // After the node's close frame, a call without a reply has not run.
-      if (code === CLOSE_CODES.normal) this.#end("closed", new NotCarried("the node has closed the stream"));
+      if (code === CLOSE_CODES.normal || code === CLOSE_CODES.tokenEnded) this.#end("closed", new NotCarried("the node has closed the stream"));
       else if (code === CLOSE_CODES.leaving) this.#end("closed", new NotSent(new Unavailable(`${this.#node} has closed the stream`), true));
       else this.#end("closed", error ?? new Error("the stream has ended"));
     } else if (syscall === "connect" || syscall === "getaddrinfo") {

@@ -12,7 +12,7 @@ const MOST_CALL_BYTES = 16 << 10;
 /** More than the numbers and headers of an operation or a call take. It also keeps a call within 256 operations, with those for types. */
 const FIXED_BYTES = 128;
 export const CANCEL_BYTES = 10;
-export const CLOSE_CODES = { normal: 1000, leaving: 1001 };
+export const CLOSE_CODES = { normal: 1000, leaving: 1001, tokenEnded: 1008 };
 /** Tells a node's close frame from a proxy's. Caddy sends 1001 at each reload, although calls are running. */
 export const NODE_CLOSE_REASON = "answered";
 /** Over HTTP, a longer one may be taken for a timestamp. */
