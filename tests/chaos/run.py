@@ -23,7 +23,7 @@ import seed_kinds
 from journal import UNAIDED, describe_unaided
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/system"))
+sys.path += [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
 # The namespaces also end if this program is killed.
 UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
            *(["--map-root-user"] if os.geteuid() else [])]
@@ -80,6 +80,14 @@ def release_for(seed: int, arguments: argparse.Namespace) -> pathlib.Path | None
     return folder
 
 
+def compile_typescript() -> None:
+    """It may download its libraries, and a seed has no network."""
+    import typescript_door  # it needs packages that the build installs
+
+    if not typescript_door.ABSENCE:
+        typescript_door.compiled()
+
+
 def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> tuple[bool, collections.Counter[str]]:
     """Returns whether it is clean, and the counts of its journal."""
     release = release_for(seed, arguments)
@@ -123,6 +131,7 @@ def main() -> int:
     if trial.returncode:
         print(f"The chaos test needs root or user namespaces: {trial.stderr.strip()}", file=sys.stderr)
         return 3
+    compile_typescript()
     seeds = range(arguments.seed, arguments.seed + arguments.count)
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
         results, counts = zip(*pool.map(lambda seed: run_seed(seed, arguments, tools), seeds))
