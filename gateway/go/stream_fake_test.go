@@ -141,7 +141,7 @@ func TestAWriteThatHasNotRunIsResentEvenWithoutAnIdempotencyKey(t *testing.T) {
 			id, _ := f.next()
 			f.succeed(id)
 			f.next()
-			f.send(opClose, binary.BigEndian.AppendUint16(nil, closedLeaving))
+			f.send(opClose, []byte("\x03\xe9"+allAnswered))
 			return
 		}
 		id, _ := f.next()
@@ -158,7 +158,7 @@ func TestAWriteThatHasNotRunIsResentEvenWithoutAnIdempotencyKey(t *testing.T) {
 }
 
 func TestAnyOtherEndLeavesAWriteInDoubt(t *testing.T) {
-	ends := []string{"", "\x88\x02\x03\xea", "\x82\x01\xc1", "\x81\x00"}
+	ends := []string{"", "\x88\x02\x03\xe8", "\x88\x02\x03\xe9", "\x88\x02\x03\xea", "\x82\x01\xc1", "\x81\x00"}
 	c := newStreamNode(t, Config{AtMostOnce: true}, func(f *fakeStream) {
 		f.next()
 		fmt.Fprint(f, ends[f.number-1])

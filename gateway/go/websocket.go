@@ -16,12 +16,13 @@ import (
 const (
 	opContinuation, opBinary, opClose, opPing, opPong = 0, 2, 8, 9, 10
 
-	finalBit, maskBit             = 0x80, 0x80
-	maxShortLength                = 125 // also the limit of a control frame
-	twoByteLength, longLength     = 126, 127
-	closedNormally, closedLeaving = 1000, 1001
-	acceptSuffix                  = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-	socketBufferBytes             = 32 << 10
+	finalBit, maskBit         = 0x80, 0x80
+	maxShortLength            = 125 // also the limit of a control frame
+	twoByteLength, longLength = 126, 127
+	closedNormally            = 1000
+	allAnswered               = "answered" // a node's reason for a close that follows all its replies
+	acceptSuffix              = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+	socketBufferBytes         = 32 << 10
 )
 
 var errBadFrame = errors.New("the node has sent an invalid WebSocket frame")
@@ -145,11 +146,7 @@ func (r *frameReader) readHead() (first byte, size uint64, err error) {
 	return first, size, err
 }
 
-// isOrderlyClose takes the payload of a close frame.
+// isOrderlyClose takes the payload of a close frame. Its code proves nothing, because a proxy sends 1001 too.
 func isOrderlyClose(payload []byte) bool {
-	if len(payload) < 2 {
-		return false
-	}
-	code := binary.BigEndian.Uint16(payload)
-	return code == closedNormally || code == closedLeaving
+	return len(payload) >= 2 && string(payload[2:]) == allAnswered
 }
