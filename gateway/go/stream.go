@@ -61,6 +61,7 @@ type stream struct {
 
 	queued, taken, written int64 // the ends of the outbox, of the running write, and of the last one
 	confirmed              int64 // the node has read up to here
+	cancelled              int64 // the end of the last write that was withdrawn before its deadline
 }
 
 // An outbox has what the next write will send.
@@ -182,6 +183,8 @@ func (s *stream) withdraw(a *attempt, canStillWrite bool) {
 	if s.attempts[a.id] != nil && a.position > 0 {
 		s.queueLocked(s.outbox.calls.cancel(a.id))
 		if end := s.queued; canStillWrite {
+			s.cancelled = larger(s.cancelled, a.position)
+			s.resetIfUnsafeLocked()
 			limit := time.AfterFunc(minWithdrawalTime, func() { s.end(errBackedUp) })
 			defer limit.Stop()
 			for s.attempts[a.id] != nil && (s.written < end || end-s.confirmed > safeBacklogBytes) {
@@ -239,6 +242,15 @@ func (s *stream) abandonLocked() {
 		s.isSilent = true
 		s.node.silentAt.add(s.conn)
 		s.retireLocked()
+		s.resetIfUnsafeLocked()
+	}
+}
+
+// resetIfUnsafeLocked drops a cancelled write that a broken link may hold. TCP would resend it a round trip ahead of its cancel.
+// With AtMostOnce, that would fail the other writes at each short stall.
+func (s *stream) resetIfUnsafeLocked() {
+	if s.isSilent && s.confirmed < s.cancelled && !s.client.config.AtMostOnce {
+		s.endLocked(errBackedUp)
 	}
 }
 

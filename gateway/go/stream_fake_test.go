@@ -244,6 +244,31 @@ func TestACancelBehindABacklogResetsTheStream(t *testing.T) {
 	}
 }
 
+func TestASilentStreamWithACancelledWriteIsResetDespiteOtherCalls(t *testing.T) {
+	cancelled, cancel := context.WithCancel(context.Background())
+	isHeld, ended := make(chan struct{}), make(chan error, 1)
+	c := newStreamNode(t, Config{}, func(f *fakeStream) {
+		if f.number > 1 {
+			f.serve()
+			return
+		}
+		f.next()
+		close(isHeld)
+		f.next()
+		time.Sleep(lateProbe)
+		cancel()
+		_ = f.SetReadDeadline(time.Now().Add(maxTimeout / attemptsPerTimeout / 2))
+		_, err := io.Copy(io.Discard, f.input)
+		ended <- err
+	})
+	go c.Put(context.Background(), "held", nil)
+	<-isHeld
+	_, _ = c.Put(cancelled, "k", nil)
+	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) {
+		t.Fatal("the stream has ended with", err)
+	}
+}
+
 func TestAnUnansweredCallDelaysNoOtherAndPingsAreAnswered(t *testing.T) {
 	isHeld := make(chan string, 1)
 	c := newStreamNode(t, Config{}, func(f *fakeStream) {
