@@ -185,7 +185,8 @@ func (s *stream) withdraw(a *attempt, canStillWrite bool) {
 		if end := s.queued; canStillWrite {
 			s.cancelled = larger(s.cancelled, a.position)
 			s.resetIfUnsafeLocked()
-			limit := time.AfterFunc(minWithdrawalTime, func() { s.end(errBackedUp) })
+			patience := minWithdrawalTime + smaller(smaller(s.roundTrip, earlyAttempt), time.Until(a.deadline))
+			limit := time.AfterFunc(patience, func() { s.end(errBackedUp) })
 			defer limit.Stop()
 			for s.attempts[a.id] != nil && (s.written < end || end-s.confirmed > safeBacklogBytes) {
 				s.progress.Wait()

@@ -244,6 +244,45 @@ func TestACancelBehindABacklogResetsTheStream(t *testing.T) {
 	}
 }
 
+func TestACancelOnADistantLinkFailsNoOtherWrite(t *testing.T) {
+	cancelled, cancel := context.WithCancel(context.Background())
+	const others = 5
+	isHeld := make(chan struct{})
+	c := newStreamNode(t, Config{AtMostOnce: true}, func(f *fakeStream) {
+		id, _ := f.next()
+		f.succeed(id)
+		var held []uint64
+		for len(held) <= others {
+			id, _ = f.next()
+			if held = append(held, id); len(held) == others {
+				close(isHeld)
+			}
+		}
+		cancel()
+		time.Sleep(minWithdrawalTime + lateProbe)
+		for _, id := range held {
+			f.succeed(id)
+		}
+		f.serve()
+	})
+	putsOn(t, c, 1)
+	s := c.nodes.all[0].stream.Load()
+	s.mu.Lock()
+	s.roundTrip = time.Second
+	s.mu.Unlock()
+	results := make(chan error, others)
+	for i := 0; i < others; i++ {
+		go func() { _, err := c.Put(context.Background(), "other", make([]byte, 8000)); results <- err }()
+	}
+	<-isHeld
+	_, _ = c.Put(cancelled, "k", nil)
+	for i := 0; i < others; i++ {
+		if err := <-results; err != nil {
+			t.Error("got", err)
+		}
+	}
+}
+
 func TestASilentStreamWithACancelledWriteIsResetDespiteOtherCalls(t *testing.T) {
 	cancelled, cancel := context.WithCancel(context.Background())
 	isHeld, ended := make(chan struct{}), make(chan error, 1)
