@@ -55,23 +55,44 @@ func (s *silentAddresses) dial(ctx context.Context, hostAndPort string) (net.Con
 		return new(net.Dialer).DialContext(ctx, "tcp", hostAndPort)
 	}
 	for {
-		oldest := "" // of those that were skipped; the mutex guards it while the dialer runs
-		dialer := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			since := s.since[address]
-			if time.Since(since) > avoidTime {
-				return nil
-			}
-			if oldest == "" || since.Before(s.since[oldest]) {
-				oldest = address
-			}
-			return errSkipped
-		}}
-		conn, err := dialer.DialContext(ctx, "tcp", hostAndPort)
+		conn, oldest, err := s.dialOthers(ctx, hostAndPort)
 		if err == nil || oldest == "" || ctx.Err() != nil {
 			return conn, err
 		}
 		s.remove(oldest)
 	}
+}
+
+// dialOthers also returns the oldest address that it has skipped. That one may be healthy, so the others get little time.
+func (s *silentAddresses) dialOthers(ctx context.Context, hostAndPort string) (net.Conn, string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	limit := time.AfterFunc(Forever, cancel)
+	defer limit.Stop()
+	var oldest, tried string // the mutex guards them
+	dialer := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		since := s.since[address]
+		if time.Since(since) > avoidTime {
+			if ctx.Err() == nil {
+				tried = address
+			}
+			return nil
+		}
+		if oldest == "" {
+			limit.Reset(earlyAttempt)
+		}
+		if oldest == "" || since.Before(s.since[oldest]) {
+			oldest = address
+		}
+		return errSkipped
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", hostAndPort)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil && tried != "" && oldest != "" && ctx.Err() != nil { // unreachable, so it ranks behind those that are only silent
+		s.since[tried] = time.Now().Add(avoidTime)
+	}
+	return conn, oldest, err
 }

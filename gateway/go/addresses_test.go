@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -76,4 +77,32 @@ func TestARetryUsesAnotherAddressOfAHostName(t *testing.T) {
 			eventually(t, fmt.Sprint("client ", i, " reaches the other address"), func() bool { return errorOf(c.Get(ctx, "k")) == nil })
 		}
 	}
+}
+
+// dropConnections fills the queue of a listener, whose kernel then ignores new connections, as if its machine were off.
+func dropConnections(t *testing.T, address net.IP) {
+	socket := must(syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0))
+	t.Cleanup(func() { syscall.Close(socket) })
+	must(0, syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	must(0, syscall.Bind(socket, &syscall.SockaddrInet4{Port: 8080, Addr: *(*[4]byte)(address.To4())}))
+	must(0, syscall.Listen(socket, 0))
+	first := must(net.Dial("tcp", address.String()+":8080"))
+	t.Cleanup(func() { first.Close() })
+}
+
+func TestARetryReturnsFromAnUnreachableAddressOfAHostName(t *testing.T) {
+	host, reservation := reserveHost()
+	defer reservation.Close()
+	var requests atomic.Int32
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/kv/k" && requests.Add(1) == 1 {
+			hang(w, r)
+		}
+		answer(200, "")(w, r)
+	})}
+	go server.Serve(must(net.Listen("tcp", host+":8080")))
+	defer server.Close()
+	dropConnections(t, net.ParseIP(host+"0"))
+	resolveAllTo(t, net.ParseIP(host), net.ParseIP(host+"0"))
+	is(t, errorOf(newClient(t, distrikv.Config{SkipClusterCheck: true}, "http://nodes.test:8080").Get(within(t, 6*time.Second), "k")), nil)
 }
