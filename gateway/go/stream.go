@@ -111,7 +111,8 @@ func (s *stream) offer(a *attempt, r *request, isRepeat bool) (isTaken, isCurren
 	case s.state == streamRefused:
 		return false, time.Now().Before(s.retryAt)
 	case s.state == streamOpening:
-		isTaken = !s.isRetrial && time.Since(s.createdAt) < slowHandshake
+		// A plain request needs fewer round trips, which a short deadline may not have.
+		isTaken = !s.isRetrial && time.Since(s.createdAt) < slowHandshake && time.Until(a.deadline) > earlyAttempt
 	default:
 		isTaken = len(s.attempts) < maxOpenCalls && len(s.outbox.calls) < maxRequestBytes && s.packLocked(a, r)
 	}

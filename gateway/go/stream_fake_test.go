@@ -324,6 +324,15 @@ func TestAnUnansweredCallDelaysNoOtherAndPingsAreAnswered(t *testing.T) {
 	putsOn(t, c, 1)
 }
 
+func TestAShortDeadlineDoesNotWaitForTheStreamToOpen(t *testing.T) {
+	c := newStreamNode(t, Config{}, (*fakeStream).serve)
+	short, cancel := context.WithTimeout(context.Background(), earlyAttempt)
+	defer cancel()
+	if version, _ := c.Put(short, "k", nil); version.Epoch == 1 {
+		t.Fatal("the put has waited for the stream")
+	}
+}
+
 func TestAnIdleStreamCloses(t *testing.T) {
 	closed := make(chan struct{}, 2)
 	c := newStreamNode(t, Config{}, func(f *fakeStream) { f.serve(); closed <- struct{}{} })
