@@ -120,7 +120,13 @@ func (c *Client) startTLS(ctx context.Context, raw net.Conn, address string) (ne
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address)
 	}
-	config.NextProtos = nil // net/http adds HTTP/2 to a config that it has used
+	offered := config.NextProtos
+	config.NextProtos = nil
+	for _, protocol := range offered {
+		if protocol != "h2" { // net/http adds it to a config that it has used
+			config.NextProtos = append(config.NextProtos, protocol)
+		}
+	}
 	conn := tls.Client(raw, config)
 	return conn, conn.HandshakeContext(ctx)
 }

@@ -89,6 +89,15 @@ func TestATLSConfigThatOffersHTTP2Works(t *testing.T) {
 	is(t, errorOf(newClient(t, distrikv.Config{TLS: config}, proxy.URL).Put(within(t, patience/3), "k", nil)), nil)
 }
 
+func TestATLSConfigKeepsItsOtherProtocols(t *testing.T) {
+	t.Parallel()
+	proxy := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { answer(200, r.TLS.NegotiatedProtocol)(w, r) }))
+	defer proxy.Close()
+	config := trusting(proxy)
+	config.NextProtos = []string{"h2", "http/1.1"}
+	equal(t, string(must(newClient(t, distrikv.Config{TLS: config}, proxy.URL).Get(ctx, "k")).Value), "http/1.1")
+}
+
 // A siteNode reports its site and the members' addresses. It accepts each write, and answers a get with its site.
 type siteNode struct {
 	*httptest.Server
