@@ -11,7 +11,7 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 
-from client_loads import Calls, Store
+from client_loads import WEB, Calls, Store
 from client_plan import LIBRARIES, NO_STREAM, ONE_NODE, OURS, RELEASED, STREAM, WORDS, Row, Setup, plan
 from client_programs import CPU, Application, Prepared, prepare_calls
 from client_report import NODE_CPU, paragraphs, result_of, table
@@ -25,6 +25,7 @@ from session import add_only, conduct, parser_of, say
 
 FOLDER = "clients"
 PART = Part("scripts/bench clients --write")
+WEB_WARM_UP = 4  # times as long as for other calls, since Express has much more code to compile
 HOPELESS = 1.5  # a peer's form runs no rounds if it warms up this much worse than the best, in both rate and CPU time
 
 Key = Setup | str  # of a form: our setup, or the name of the peer's
@@ -99,7 +100,8 @@ class LibraryBench:
 
         for store in {form.target.store for form in forms.values()}:
             calls.prepare(store)
-        trials = {key: once(key, self.library.warm_up_rounds * self.options.seconds) for key in forms}
+        warm_up_rounds = self.library.warm_up_rounds * (WEB_WARM_UP if calls.work == WEB else 1)
+        trials = {key: once(key, warm_up_rounds * self.options.seconds) for key in forms}
         finalists = [name for rivals in peers for name in contenders({name: trials[name] for name in rivals})]
         rounds: dict[Key, list[Figures]] = {key: [] for key in (*ours, *finalists)}
         for _, key in turns(rounds, self.options.rounds):
