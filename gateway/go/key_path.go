@@ -22,9 +22,10 @@ type fragility int
 const fragileEnd, fragileInside fragility = 1, 2 // nginx keeps a final slash
 
 func fragilityOf(key string) fragility {
-	if key = "/" + key; strings.Contains(key, "//") || strings.Contains(key+"/", "/./") || strings.Contains(key+"/", "/../") {
+	hasDots := strings.Contains(key, ".") && (strings.Contains("/"+key+"/", "/./") || strings.Contains("/"+key+"/", "/../"))
+	if hasDots || strings.HasPrefix(key, "/") || strings.Contains(key, "//") {
 		return fragileInside
-	} else if key != "/" && strings.HasSuffix(key, "/") {
+	} else if strings.HasSuffix(key, "/") {
 		return fragileEnd
 	}
 	return 0

@@ -137,7 +137,14 @@ func (u *unpacker) expect(want valueKind) uint64 {
 	return n
 }
 
-func (u *unpacker) uint() uint64  { return u.expect(uintValue) }
+func (u *unpacker) uint() uint64 {
+	if rest := u.rest; len(rest) > 0 && rest[0] <= math.MaxInt8 { // as most values are
+		u.rest = rest[1:]
+		return uint64(rest[0])
+	}
+	return u.expect(uintValue)
+}
+
 func (u *unpacker) bool() bool    { return u.expect(boolValue) == 1 }
 func (u *unpacker) bytes() []byte { return u.take(u.expect(bytesValue)) }
 func (u *unpacker) array() int    { return int(u.expect(arrayValue)) }

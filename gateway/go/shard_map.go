@@ -62,7 +62,8 @@ func (m *shardMap) owner(slot int) shardID {
 
 // laneOf also returns one of the keys.
 func (m *shardMap) laneOf(ops ...Op) (l lane, key string) {
-	for _, op := range ops {
+	for i := range ops {
+		op := &ops[i]
 		if key = op.key; op.isPrefix || key == "" {
 			l.shards = [2]shardID{manyShards, manyShards}
 		} else {

@@ -308,7 +308,8 @@ func decodeReply(content []byte, ops []Op, session *Session) (r streamReply, isV
 	u.require(kind == operationsType && fields <= 5 && u.array() == (&streamCall{ops: ops}).count())
 	r.results, r.status = make([]Result, len(ops)), math.MaxInt
 	for i := range ops {
-		j := u.resultOf(&ops[i])
+		var j resultJSON
+		u.resultOf(&ops[i], &j)
 		if r.results[i] = ops[i].toResult(&j); j.Error == nil || j.Error.Code != ErrConflict {
 			r.status = smaller(r.status, j.Status)
 		}
@@ -322,8 +323,8 @@ func decodeReply(content []byte, ops []Op, session *Session) (r streamReply, isV
 }
 
 // resultOf also reads the result for the content type, which tells a get's lease.
-func (u *unpacker) resultOf(op *Op) resultJSON {
-	j, ttlMs := u.result()
+func (u *unpacker) resultOf(op *Op, j *resultJSON) {
+	ttlMs := u.result(j)
 	u.require(len(j.ValueBytes) == 0 || op.typ == getOp || op.typ == incrementOp)
 	if j.ValueBytes = append([]byte{}, j.ValueBytes...); ttlMs != 0 {
 		own := ttlMs
@@ -333,24 +334,24 @@ func (u *unpacker) resultOf(op *Op) resultJSON {
 		j.Version = Version{}
 	}
 	if op.hasTypeOperation() {
-		if second, slotPlusOne := u.result(); op.typ == getOp {
+		var second resultJSON
+		if slotPlusOne := u.result(&second); op.typ == getOp {
 			if j.ContentType = string(second.ValueBytes); slotPlusOne != 0 {
 				j.Lease = fmt.Sprintf("%d-%v-%d", slotPlusOne-1, second.Version, ttlMs)
 			}
 		}
 	}
-	return j
 }
 
-// result returns a view of the value.
-func (u *unpacker) result() (j resultJSON, ttlMs int64) {
+// result sets a view of the value.
+func (u *unpacker) result(j *resultJSON) (ttlMs int64) {
 	fields, code := u.array(), u.uint()
 	if code != wireOK {
-		if j = u.failure(code); code == wireConditionFailed {
+		if *j = u.failure(code); code == wireConditionFailed {
 			j.Version, fields = Version{u.uint(), u.uint()}, fields-2
 		}
 		u.require(fields == 2)
-		return j, 0
+		return 0
 	}
 	if j.Status, j.Version = http.StatusOK, (Version{u.uint(), u.uint()}); u.bool() {
 		j.Status = http.StatusCreated
@@ -359,7 +360,7 @@ func (u *unpacker) result() (j resultJSON, ttlMs int64) {
 		ttlMs = int64(u.uint())
 	}
 	u.require(fields == 5 || fields == 6)
-	return j, ttlMs
+	return ttlMs
 }
 
 // failure reads the message that follows the code.
