@@ -126,6 +126,7 @@ class Calls(StreamTest):
         self.succeeds(cluster.cli("quota", "set", "full/", "1MiB"))
         numbers = itertools.count()
         eventually(lambda: stream.call([PUT, b"full/%d" % next(numbers), bytes(16000)]).code == wire.DISK_FULL, "the quota is full", interval_s=0)
+        self.assertEqual(stream.call([PUT, b"full/reserve", bytes(16000), False, [0], [0], True]).code, wire.BAD_REQUEST)
 
     def test_calls_show_in_the_metrics_slow_and_top(self) -> None:
         cluster = self.lone_node("--large-request", "1KiB")

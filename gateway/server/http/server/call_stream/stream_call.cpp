@@ -53,6 +53,8 @@ class LoneOperation final : public KeyRequest {
 /// What the JSON of a batch is checked for. The router checks the rest.
 Result<void> check_as_batch(const rpc::Request& request) {
   for (const Operation& operation : request.operations) {
+    if (operation.uses_quota_reserve)
+      return Error{Errc::bad_request, "the stream cannot use a quota's reserve; omit the put's last field"};
     if (operation.ttl.kind != Ttl::Kind::limited) continue;
     if (auto checked = check_not_timestamp(operation.ttl.ms); !checked) return checked;
   }
