@@ -197,6 +197,7 @@ class Connections(StreamTest):
         for sent, code in ((b"\x82\x01\x00", 1002), (frame(b"", 3), 1002), (frame(call, wire.CONTINUATION), 1002),
                            (frame(bytes(126), wire.PING), 1002), (frame(call, wire.TEXT), 1003), (frame(b""), 1007),
                            (frame(call + call[:-1]), 1007), (frame(msgpack.packb("call")), 1007),
+                           (frame(wire.pack_call(1, [[GET, b"k"]]) + bytes(60000)), 1007),
                            (frame(wire.pack_call(0, [[PUT, b"k", b"v"]])), 1007), (frame(bytes(65537)), 1009),
                            (frame(bytes(40000), final=False) + frame(bytes(40000), wire.CONTINUATION), 1009),
                            (frame(call) + frame(b"\x03\xe8", wire.CLOSE), 1000)):

@@ -2,6 +2,11 @@
 
 namespace dkv::http {
 
+namespace {
+/// A shorter value has no request id. To list such values would take 16 times their memory.
+constexpr std::size_t kShortestCallBytes = 7;
+}  // namespace
+
 void CallReader::add(std::string_view bytes, std::string& pongs) {
   if (partial_frame_.view().empty()) {
     bytes.remove_prefix(read_frames(bytes, pongs));
@@ -36,8 +41,10 @@ void CallReader::split_message() {
     if (bytes == 0) return end(CloseCode::malformed_message);
     if (const auto id = stream::decode_cancel(rest.substr(0, bytes))) {
       cancels_[*id] = calls_.size();
+    } else if (bytes < kShortestCallBytes) {
+      return end(CloseCode::malformed_message);
     } else {
-      calls_.push_back({message_start_, bytes});
+      calls_.push_back({static_cast<std::uint32_t>(message_start_), static_cast<std::uint32_t>(bytes)});
     }
     message_start_ += bytes;
   } while (message_start_ < payload_.size());

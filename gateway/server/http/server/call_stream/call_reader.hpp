@@ -45,8 +45,8 @@ class CallReader {
 
  private:
   struct Span {
-    std::size_t start = 0;
-    std::size_t bytes = 0;
+    std::uint32_t start = 0;
+    std::uint32_t bytes = 0;
   };
 
   /// Returns the bytes of the whole frames in `input`.
