@@ -90,9 +90,9 @@ def pack_cancel(request_id: int) -> bytes:
 
 class Stream:
     def __init__(self, host: str, port: int = 8080, credentials: pathlib.Path | None = None,
-                 headers: Mapping[str, str] | None = None) -> None:
+                 headers: Mapping[str, str] | None = None, connection: socket.socket | None = None) -> None:
         """Uses TLS if there are credentials. Raises Refused."""
-        self.socket = socket.create_connection((host, port), PATIENCE_S)
+        self.socket = connection or socket.create_connection((host, port), PATIENCE_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         key = base64.b64encode(os.urandom(16)).decode()
         fields = {"Host": f"{host}:{port}", "Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Key": key,

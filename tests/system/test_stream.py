@@ -14,7 +14,7 @@ import stream_client as wire
 from nodes import Cluster, eventually
 from stream_client import CHECK, DELETE, GET, INCREMENT, OK, PUT, TYPE_KEY, Refused, Stream
 from system_test import SystemTest
-from teams import OPEN_FILES, start_small, tag_in
+from teams import OPEN_FILES, STALLED_BUFFER_BYTES, start_small, tag_in
 
 STALL_S = 0.3  # more than a node needs to notice one
 
@@ -231,6 +231,29 @@ class Connections(StreamTest):
         self.assertEqual(other.call([GET, b"cancelled"]).code, wire.NOT_FOUND)
         slow.close()
         eventually(lambda: cluster.metric("a", used) == 0, "the budget is free")
+
+    def fill_answers_budget(self, cluster: Cluster) -> None:
+        """Opens streams that do not read, until no value of 60 kB fits."""
+        cluster.http("a", "PUT", "/v1/kv/k", bytes(60000))
+        limit = cluster.metric("a", 'distrikv_budget_limit{budget="http_answers"}')
+
+        def is_full() -> bool:
+            connection = socket.socket()
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, STALLED_BUFFER_BYTES)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)  # the node's send buffer follows from it
+            connection.connect((cluster.hosts["a"], 8080))
+            self.enterContext(Stream(cluster.hosts["a"], connection=connection)).start_all([[[GET, b"k"]]] * 500)
+            return cluster.metric("a", 'distrikv_budget_used{budget="http_answers"}') > limit - 60000
+
+        eventually(is_full, "the budget for answers is full")
+
+    def test_replies_that_the_socket_takes_need_no_budget(self) -> None:
+        cluster = self.lone_node("--memory", "256MiB")
+        cluster.http("a", "PUT", "/v1/kv/small", bytes(2000))
+        stream = self.open(cluster)
+        self.fill_answers_budget(cluster)
+        ids = stream.start_all([[[GET, b"small"]]] * 50)
+        self.assertEqual({stream.reply(one).code for one in ids}, {OK})
 
     def test_an_idle_stream_gives_way_at_the_connection_limit(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], start=False)

@@ -82,6 +82,13 @@ std::unique_ptr<StreamCall> CallStream::remove_call(const StreamCall& call) {
   return removed;
 }
 
+void CallStream::send_if_full() {
+  if (!writer_.is_full() || writer_.is_blocked() || state_ == State::gone) return;
+  std::size_t effort = 0;
+  if (!writer_.flush(transport(), effort)) state_ = State::gone;
+  slice_.spend(effort);
+}
+
 void CallStream::close_after_replies(CloseCode code) {
   if (state_ != State::open) return;
   state_ = State::finishing;

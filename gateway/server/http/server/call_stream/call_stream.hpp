@@ -46,6 +46,8 @@ class CallStream {
   StreamCall& add_call(std::unique_ptr<StreamCall> call);
   std::unique_ptr<StreamCall> remove_call(const StreamCall& call);
 
+  /// Call it before a reply is added. What the socket takes at once needs no budget, which others may fill.
+  void send_if_full();
   /// The close frame will follow the replies of the open calls. The first code stays.
   void close_after_replies(CloseCode code);
   /// Sends what it can, and says what the connection waits for. Wait::For::nothing: close it.

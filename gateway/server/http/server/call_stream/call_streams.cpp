@@ -213,6 +213,7 @@ void CallStreams::take_turn(StreamCall& call, Reservation share) {
   if (shared_.slow_log != nullptr) note_if_slow(*shared_.slow_log, exchange, stream.address());
   rpc::Reply& reply = call.make_reply();
   if (stream.held() != nullptr) {
+    stream.send_if_full();
     if (!exchange.has_writes() && !stream.writer().reserve(value_bytes_of(reply)))
       reply.body = Error{Errc::overloaded, "too many replies are unread; read them, then retry"};
     stream.writer().add(reply);

@@ -39,6 +39,8 @@ class ReplyWriter {
   bool flush(Transport& transport, std::size_t& effort);
   /// After a flush() that has left something: when the client must have taken more.
   Clock::time_point deadline() const { return writer_.deadline(); }
+  /// Whether the socket has refused some of what is unsent.
+  bool is_blocked() const { return writer_.has_waited(); }
   bool is_late() { return writer_.has_waited() && writer_.is_late(); }
   /// Frees buffers of more than `kept_bytes`. Requires empty().
   void trim(std::size_t kept_bytes);
