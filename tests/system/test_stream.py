@@ -11,10 +11,10 @@ from typing import Any
 import msgpack
 
 import stream_client as wire
-from nodes import Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from stream_client import CHECK, DELETE, GET, INCREMENT, OK, PUT, TYPE_KEY, Refused, Stream
 from system_test import SystemTest
-from teams import OPEN_FILES, STALLED_BUFFER_BYTES, start_small, tag_in
+from teams import OPEN_FILES, STALLED_BUFFER_BYTES, Team, start_small, tag_in
 
 STALL_S = 0.3  # more than a node needs to notice one
 
@@ -232,17 +232,21 @@ class Connections(StreamTest):
         slow.close()
         eventually(lambda: cluster.metric("a", used) == 0, "the budget is free")
 
+    def open_with_small_buffers(self, cluster: Cluster) -> Stream:
+        connection = socket.socket()
+        connection.settimeout(PATIENCE_S)
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, STALLED_BUFFER_BYTES)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)  # the node's send buffer follows from it
+        connection.connect((cluster.hosts["a"], 8080))
+        return self.enterContext(Stream(cluster.hosts["a"], connection=connection))
+
     def fill_answers_budget(self, cluster: Cluster) -> None:
         """Opens streams that do not read, until no value of 60 kB fits."""
         cluster.http("a", "PUT", "/v1/kv/k", bytes(60000))
         limit = cluster.metric("a", 'distrikv_budget_limit{budget="http_answers"}')
 
         def is_full() -> bool:
-            connection = socket.socket()
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, STALLED_BUFFER_BYTES)
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)  # the node's send buffer follows from it
-            connection.connect((cluster.hosts["a"], 8080))
-            self.enterContext(Stream(cluster.hosts["a"], connection=connection)).start_all([[[GET, b"k"]]] * 500)
+            self.open_with_small_buffers(cluster).start_all([[[GET, b"k"]]] * 500)
             return cluster.metric("a", 'distrikv_budget_used{budget="http_answers"}') > limit - 60000
 
         eventually(is_full, "the budget for answers is full")
@@ -254,6 +258,17 @@ class Connections(StreamTest):
         self.fill_answers_budget(cluster)
         ids = stream.start_all([[[GET, b"small"]]] * 50)
         self.assertEqual({stream.reply(one).code for one in ids}, {OK})
+
+    def test_streams_that_do_not_read_give_way_to_another_sender(self) -> None:
+        cluster = self.lone_node("--memory", "256MiB")
+        cluster.http("a", "PUT", "/v1/kv/huge", bytes(8 << 20))
+        cluster.http("a", "PUT", "/v1/kv/k", bytes(60000))
+        oldest = self.open_with_small_buffers(cluster)  # it holds little, but a timeout would end it first
+        ids = oldest.start_all([[[GET, b"k"]]] * 10)
+        eventually(lambda: cluster.metric("a", 'distrikv_budget_used{budget="http_answers"}') > 0, "its replies are counted")
+        self.fill_answers_budget(cluster)
+        self.assertEqual(self.enterContext(Team(cluster, 1)).ask("GET", "/v1/kv/huge").status, 200)
+        self.assertEqual({oldest.reply(one).code for one in ids}, {OK})
 
     def test_an_idle_stream_gives_way_at_the_connection_limit(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], start=False)

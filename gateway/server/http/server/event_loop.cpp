@@ -169,8 +169,9 @@ void EventLoop::read_mail() {
   if (!mail.newcomers.empty()) loops_.mailbox(0).post([](Mailbox::Mail& first) { first.may_accept = true; });
   if (mail.may_accept) listener_.shorten_pause();
   for (RoomQueue::Turn& turn : mail.turns) on_turn(turn);
-  if (mail.is_room_stalled)
-    relieve_pressure(connections_, shared_, slice_.now() - options_.call_timeout / kLongRunDivisor);
+  if (!mail.is_room_stalled) return;
+  relieve_pressure(connections_, shared_, slice_.now() - options_.call_timeout / kLongRunDivisor);
+  streams_.relieve_pressure();
 }
 
 void EventLoop::read_events() {

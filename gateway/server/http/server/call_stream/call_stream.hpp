@@ -50,6 +50,8 @@ class CallStream {
   void send_if_full();
   /// The close frame will follow the replies of the open calls. The first code stays.
   void close_after_replies(CloseCode code);
+  /// The next flush() ends it, without the unsent replies and without a close frame.
+  void disconnect() { state_ = State::gone; }
   /// Sends what it can, and says what the connection waits for. Wait::For::nothing: close it.
   Wait flush();
   /// That wait's deadline has passed. Call flush() next.

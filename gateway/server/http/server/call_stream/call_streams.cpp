@@ -126,6 +126,26 @@ void CallStreams::begin_stop() {
   release_waiting();
 }
 
+[[gnu::noinline]] void CallStreams::relieve_pressure() {
+  Gate& gate = shared_.answers;
+  if (!gate.is_contested()) return;
+  CallStream* chosen = nullptr;
+  std::pair<std::uint64_t, std::uint64_t> most{};  // what its sender holds, and what it does
+  for (const auto& [address, stream] : streams_) {
+    const Reservation& memory = stream->writer().memory();
+    if (stream->held() == nullptr || !memory || !stream->writer().is_blocked()) continue;
+    const std::pair rank{gate.budget()->held_by(memory.sender()), memory.amount()};
+    if (rank.first <= gate.fair_amount() || rank.first == rank.second || rank <= most) continue;
+    most = rank;
+    chosen = stream.get();
+  }
+  if (chosen == nullptr || !gate.settle_contest()) return;
+  gate.budget()->note_refusal();
+  chosen->disconnect();
+  abandon_all(*chosen);
+  touch(*chosen);
+}
+
 // ---- calls ----
 
 void CallStreams::start_calls(CallStream& stream) {

@@ -54,6 +54,9 @@ class CallStreams {
     if (!touched_.empty()) flush_touched();
   }
   Clock::time_point wake_at() const { return touched_.empty() ? next_deadline_ : Clock::time_point(); }
+  /// Unread replies have no spool. So if another sender has long waited for their budget, the largest holder
+  /// loses a stream, as it would lose a download (pressure.hpp).
+  void relieve_pressure();
   /// Every stream refuses new calls, and closes after its last reply. Requires Shared::stopping.
   void begin_stop();
 

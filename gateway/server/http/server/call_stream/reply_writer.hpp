@@ -32,6 +32,8 @@ class ReplyWriter {
   /// It follows all replies.
   void add_close(CloseCode code);
 
+  /// Its share of the budget for answers.
+  const Reservation& memory() const { return memory_; }
   bool empty() const { return unsent_bytes() == 0; }
   /// Whether so much is unsent that the stream must take no further calls.
   bool is_full() const { return unsent_bytes() > kSmallBytes; }
