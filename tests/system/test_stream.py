@@ -318,6 +318,40 @@ class Faults(StreamTest):
         eventually(lambda: stream.call([PUT, dead, b"v"]).code == OK, "the shard serves again")
         eventually(lambda: cluster.metric("a", 'distrikv_budget_used{budget="http_waiting_bodies"}') == 0, "no call waits")
 
+    def test_batches_over_many_shards_do_not_multiply_a_floods_share(self) -> None:
+        healthy = [f"s{number}" for number in range(7)]
+        cluster = self.cluster({"own": ["a"], **{shard: ["b"] for shard in healthy}, "dead": ["c"]}, start=False)
+        cluster.options = ["--memory", "256MiB", "--threads", "1"]
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_ready(*cluster.first_nodes)
+        dead, *puts = ([PUT, tag_in(cluster, shard).encode(), b"v"] for shard in ("dead", *healthy))
+        batches = list(itertools.combinations(puts, 3))
+        stream = self.open(cluster)
+        stream.call(*puts)
+        cluster.freeze("c")
+        flood = stream.start_all([[*batch, dead] for batch in batches] * 110)
+        self.assertEqual({stream.reply(one).code for one in stream.start_all([*batches, *([put] for put in puts)])}, {OK})
+        self.assertEqual(cluster.metric("a", 'distrikv_budget_refusals_total{budget="cluster_writes"}'), 0)
+        self.assertEqual(stream.reply(flood[-1]).code, wire.OVERLOADED)
+
+        stream.cancel(*flood)
+        cluster.thaw("c")
+        eventually(lambda: all(stream.call(*batch, dead).code == OK for batch in batches), "the shard serves again")
+        eventually(lambda: cluster.metric("a", 'distrikv_budget_used{budget="http_waiting_bodies"}') == 0, "no call waits")
+
+    def test_no_call_waits_beyond_the_limit_of_open_calls(self) -> None:
+        cluster = self.cluster({"own": ["a"], "dead": ["b"]}, ["a"], start=False)
+        cluster.options = ["--memory", "4GiB"]  # the budget would let them all wait
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_ready(*cluster.first_nodes)
+        own, dead = (tag_in(cluster, shard).encode() for shard in ("own", "dead"))
+        stream = self.open(cluster)
+        cluster.freeze("b")
+        ids = stream.start_all([[[GET, dead]]] * 4097 + [[[GET, own]]])
+        self.assertEqual(stream.reply(ids[-1]).code, OK)
+        self.assertEqual(stream.replies[ids[-2]].code, wire.OVERLOADED)
+        cluster.thaw("b")
+
     def test_a_write_that_was_given_up_at_a_frozen_node_does_not_run(self) -> None:
         cluster = self.cluster({"own": ["a"], "other": ["b"]})
         tags = [tag_in(cluster, shard).encode() for shard in ("own", "other")]

@@ -192,7 +192,9 @@ Result<void> CallStreams::start_call(CallStream& stream, const Caller& caller, s
   exchange.order = order_of(exchange, stream);
   call.deadline = deadline;
   next_deadline_ = std::min(next_deadline_, deadline);
-  const Lanes::Entry entry = lanes_.enter(call, request, slice_.now());
+  // Cancelled calls for a dead shard stay open for a while, so the limit must not stop calls that can run.
+  const bool may_wait = stream.calls().size() <= stream::kMaxOpenCalls;
+  const Lanes::Entry entry = lanes_.enter(call, request, may_wait, slice_.now());
   if (entry == Lanes::Entry::runs) run(call);
   if (entry != Lanes::Entry::refused) return {};
   recycle(call);

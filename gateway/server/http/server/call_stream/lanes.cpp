@@ -1,6 +1,7 @@
 #include "gateway/server/http/server/call_stream/lanes.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "gateway/server/http/server/call_stream/reply_writer.hpp"
 
@@ -14,6 +15,19 @@ constexpr std::uint64_t kMaxLaneBytes = std::uint64_t{7} << 18;
 /// A healthy shard runs thousands of calls in this time.
 constexpr std::chrono::seconds kLanePatience{1};
 constexpr std::size_t kKeptLanes = 256;
+/// More than one, or a full lane for a dead shard and a healthy one would stop all batches for the latter.
+constexpr std::size_t kWideSharesPerShard = 2;
+/// One node's failure may stop several shards.
+constexpr std::size_t kWideShares = kLanesPerBudget / 2;
+
+/// A negative change wraps around.
+void add_running(Lane& lane, std::size_t change) {
+  lane.running_bytes += change;
+  if (lane.wide == nullptr) return;
+  lane.wide->running_bytes += change;
+  for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1)
+    lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))] += change;
+}
 }  // namespace
 
 Lanes::Lanes(const Gate& gate, ShardNames& names, std::uint64_t forwarding_bytes)
@@ -26,9 +40,36 @@ Lane& Lanes::find(const Name& name) {
   if (lanes_.size() >= prune_at_) {
     std::erase_if(
         lanes_, [](const auto& one) { return one.second.running_bytes == 0 && one.second.waiting.empty(); });
+    std::erase_if(wide_,
+                  [](const auto& one) { return one.second.running_bytes + one.second.waiting_bytes == 0; });
     prune_at_ = 2 * lanes_.size() + kKeptLanes;
   }
-  return lanes_[name];
+  Lane& lane = lanes_[name];
+  Name kind = name;
+  lane.shards = std::exchange(kind.shards, 0);
+  if (!std::has_single_bit(lane.shards)) lane.wide = &wide_[kind];
+  return lane;
+}
+
+bool Lanes::has_capacity(const Lane& lane) const {
+  if (lane.running_bytes >= share_bytes_) return false;
+  if (lane.wide == nullptr) return true;
+  for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1) {
+    const auto shard = static_cast<std::size_t>(std::countr_zero(rest));
+    if (lane.wide->running_bytes_by_shard[shard] >= kWideSharesPerShard * share_bytes_) return false;
+  }
+  return lane.wide->running_bytes < kWideShares * share_bytes_;
+}
+
+bool Lanes::reserve_waiting(Lane& lane, const StreamCall& call) const {
+  if (lane.wide != nullptr && lane.wide->waiting_bytes >= gate_.budget()->limit() / 2) {
+    gate_.budget()->note_refusal();
+    return false;
+  }
+  const std::size_t bytes = lane.waiting_memory.amount() + call.price;
+  if (!reserve_part(gate_, lane.waiting_memory, call.exchange.sender, bytes)) return false;
+  if (lane.wide != nullptr) lane.wide->waiting_bytes += call.price;
+  return true;
 }
 
 Lanes::Name Lanes::name_of(const StreamCall& call, const rpc::Request& request) const {
@@ -40,19 +81,17 @@ Lanes::Name Lanes::name_of(const StreamCall& call, const rpc::Request& request) 
   return name;
 }
 
-Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, Clock::time_point now) {
-  const SenderId sender = call.exchange.sender;
+Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, bool may_wait,
+                          Clock::time_point now) {
   const Price price = price_of(request.operations);
   call.price = price.waiting + price.running;
   Lane& lane = find(name_of(call, request));
   call.lane = &lane;
   if (lane.waiting.empty() && has_capacity(lane)) {
-    lane.running_bytes += call.price;
+    add_running(lane, call.price);
     return Entry::runs;
   }
-  if (lane.is_stuck ||
-      !reserve_part(gate_, lane.waiting_memory, sender, lane.waiting_memory.amount() + call.price))
-    return Entry::refused;
+  if (!may_wait || lane.is_stuck || !reserve_waiting(lane, call)) return Entry::refused;
   if (lane.waiting.empty()) queues_.push_back(&lane);
   lane.waiting.push_back(&call);
   call.queued_at = now;
@@ -60,7 +99,7 @@ Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, Clock::
 }
 
 void Lanes::leave(StreamCall& call, bool is_served) {
-  call.lane->running_bytes -= call.price;
+  add_running(*call.lane, -call.price);
   if (is_served || call.lane->running_bytes == 0) call.lane->is_stuck = false;
 }
 
@@ -73,9 +112,10 @@ std::vector<Lanes::Released> Lanes::release(Clock::time_point now, bool ends) {
       const bool runs = is_wanted && has_capacity(*lane);
       if (is_wanted && !runs) {
         if (now < call.queued_at + kLanePatience) break;
-        lane->is_stuck = true;
+        lane->is_stuck = lane->running_bytes != 0;  // only leave() resets it
       }
-      if (runs) lane->running_bytes += call.price;
+      if (runs) add_running(*lane, call.price);
+      if (lane->wide != nullptr) lane->wide->waiting_bytes -= call.price;
       lane->waiting_memory.remove(call.price);
       released.push_back({&call, runs});
     }

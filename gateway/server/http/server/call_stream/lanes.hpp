@@ -1,8 +1,11 @@
 // Keeps the calls for a dead shard from using up what other calls need. A lane has one sender's calls of one
 // kind for one set of shards. It may run only so many at once, and further ones wait in it. Once one has
 // waited in vain, the lane refuses them until its shards answer again.
+//
+// A dead shard belongs to many sets, so the lanes for several shards also have limits together.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -14,7 +17,16 @@
 
 namespace dkv::http {
 
+/// The sums over one sender's lanes of one kind that have several shards.
+struct WideLanes {
+  std::array<std::size_t, 64> running_bytes_by_shard{};  // a batch counts in full for each of its shards
+  std::size_t running_bytes = 0;
+  std::size_t waiting_bytes = 0;
+};
+
 struct Lane {
+  std::uint64_t shards = 0;   // see Lanes::Name
+  WideLanes* wide = nullptr;  // null for one shard
   std::size_t running_bytes = 0;
   std::deque<StreamCall*> waiting;
   Reservation waiting_memory;
@@ -35,8 +47,8 @@ class Lanes {
   /// the budget for forwarded calls.
   Lanes(const Gate& gate, ShardNames& names, std::uint64_t forwarding_bytes);
 
-  /// `request` has the call's operations.
-  Entry enter(StreamCall& call, const rpc::Request& request, Clock::time_point now);
+  /// `request` has the call's operations. Without `may_wait`, it runs or is refused.
+  Entry enter(StreamCall& call, const rpc::Request& request, bool may_wait, Clock::time_point now);
   /// For a call that has run. `is_served`: its shards have answered.
   static void leave(StreamCall& call, bool is_served);
 
@@ -56,15 +68,17 @@ class Lanes {
   };
 
   Name name_of(const StreamCall& call, const rpc::Request& request) const;
-  bool has_capacity(const Lane& lane) const { return lane.running_bytes < share_bytes_; }
+  bool has_capacity(const Lane& lane) const;
+  bool reserve_waiting(Lane& lane, const StreamCall& call) const;
   Lane& find(const Name& name);
 
   const Gate& gate_;
   ShardNames& names_;
   const std::size_t share_bytes_;
   std::map<Name, Lane> lanes_;
-  std::size_t prune_at_ = 0;   // a size of lanes_
-  std::vector<Lane*> queues_;  // the lanes with waiting calls
+  std::map<Name, WideLanes> wide_;  // by names without shards
+  std::size_t prune_at_ = 0;        // a size of lanes_
+  std::vector<Lane*> queues_;       // the lanes with waiting calls
 };
 
 }  // namespace dkv::http
