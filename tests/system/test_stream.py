@@ -143,6 +143,18 @@ class Calls(StreamTest):
         stream.close()
         eventually(lambda: cluster.metric("a", "distrikv_call_streams") == 0, "the stream has closed")
 
+    def test_slow_lists_a_lone_write_once(self) -> None:
+        cluster = self.lone_node("--slow-request", "1ms")
+        stream = self.open(cluster)
+
+        def slow_puts() -> list[dict[str, Any]]:
+            for one in stream.start_all([[[PUT, b"lone/%d" % number, bytes(15000)]] for number in range(50)]):
+                stream.reply(one)
+            return [one for one in cluster.http("a", "GET", "/v1/slow").json()["requests"] if one["key"].startswith("lone/")]
+
+        eventually(slow_puts, "a put has been slow")
+        self.assertEqual({one["api"] for one in slow_puts()}, {"http"})
+
 
 class Access(StreamTest):
     def test_the_upgrade_is_checked_as_a_write(self) -> None:

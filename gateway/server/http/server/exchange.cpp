@@ -3,6 +3,7 @@
 #include <typeinfo>
 
 #include "messages/codec/little_endian.hpp"
+#include "messages/stream.hpp"
 #include "messages/value_buffers.hpp"
 
 namespace dkv::http {
@@ -13,7 +14,7 @@ CallPtr Exchange::next_call() {
   key->fill(call_->request);
   sign(*call_);
   if (order != 0) [[unlikely]]
-    append_little_endian(call_->origin.connection, order);
+    append_little_endian(call_->origin.connection.assign(stream::kConnectionPrefix), order);
   return std::move(call_);
 }
 
