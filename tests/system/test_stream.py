@@ -282,6 +282,29 @@ class Connections(StreamTest):
         self.assertEqual(self.enterContext(Team(cluster, 1)).ask("GET", "/v1/kv/huge").status, 200)
         self.assertEqual({oldest.reply(one).code for one in ids}, {OK})
 
+    def test_unfinished_messages_are_counted_and_the_oldest_give_way(self) -> None:
+        cluster = self.lone_node("--memory", "256MiB", "--threads", "1")
+        used, limit = (f'distrikv_budget_{what}{{budget="http_waiting_bodies"}}' for what in ("used", "limit"))
+        message = wire.frame(b"".join(wire.pack_call(number, [[PUT, b"k", bytes(16000)]]) for number in range(1, 5)))
+        oldest, *others = (self.open(cluster) for _ in range(200))
+        oldest.socket.sendall(message[:-1])
+        eventually(lambda: cluster.metric("a", used) >= len(message) - 1, "the message is counted")
+        for stream in others:
+            stream.socket.sendall(message[:-1])
+        self.assertEqual(oldest.close_code(), 1001)
+        self.assertLessEqual(cluster.metric("a", used), cluster.metric("a", limit) / 2 + 2 * len(message))
+        self.assertGreater(cluster.metric("a", 'distrikv_budget_refusals_total{budget="http_waiting_bodies"}'), 0)
+        for stream in others:
+            stream.close()
+        eventually(lambda: cluster.metric("a", used) == 0, "the budget is free")
+
+        stream = self.open(cluster)
+        stream.socket.sendall(message[:-1])
+        eventually(lambda: cluster.metric("a", used) > 0, "the message is counted")
+        stream.socket.sendall(message[-1:])
+        self.assertEqual(stream.reply(4).code, OK)
+        eventually(lambda: cluster.metric("a", used) == 0, "the budget is free")
+
     def test_an_idle_stream_gives_way_at_the_connection_limit(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], start=False)
         start_small(cluster)

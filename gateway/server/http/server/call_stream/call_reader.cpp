@@ -1,5 +1,8 @@
 #include "gateway/server/http/server/call_stream/call_reader.hpp"
 
+#include <algorithm>
+#include <utility>
+
 namespace dkv::http {
 
 namespace {
@@ -8,12 +11,12 @@ constexpr std::size_t kShortestCallBytes = 7;
 }  // namespace
 
 void CallReader::add(std::string_view bytes, std::string& pongs) {
-  if (partial_frame_.view().empty()) {
+  if (partial_frame_.empty()) {
     bytes.remove_prefix(read_frames(bytes, pongs));
     if (!ending_ && !bytes.empty()) partial_frame_.append(bytes);
   } else if (!ending_) {
     partial_frame_.append(bytes);
-    partial_frame_.consume(read_frames(partial_frame_.view(), pongs));
+    partial_frame_.erase(0, read_frames(partial_frame_, pongs));
   }
 }
 
@@ -35,6 +38,7 @@ std::size_t CallReader::read_frames(std::string_view input, std::string& pongs) 
 }
 
 void CallReader::split_message() {
+  ++messages_;
   do {
     const std::string_view rest = std::string_view(payload_).substr(message_start_);
     const std::size_t bytes = stream::value_bytes(rest);
@@ -73,9 +77,18 @@ void CallReader::clear() {
   if (!cancels_.empty()) decltype(cancels_)().swap(cancels_);
 }
 
+void CallReader::drop(CloseCode code) {
+  end(code);
+  clear();
+  partial_frame_.clear();
+  payload_.clear();
+  trim(0);
+}
+
 void CallReader::trim(std::size_t kept_bytes) {
-  if (partial_frame_.view().empty() && partial_frame_.room() > kept_bytes) partial_frame_.release();
-  if (payload_.empty() && payload_.capacity() > kept_bytes) payload_.shrink_to_fit();
+  for (std::string* buffer : {&partial_frame_, &payload_}) {
+    if (buffer->capacity() > std::max(kept_bytes, 2 * buffer->size())) buffer->shrink_to_fit();
+  }
   if (calls_.empty() && calls_.capacity() * sizeof(Span) > kept_bytes) decltype(calls_)().swap(calls_);
 }
 

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "gateway/server/http/protocol/websocket.hpp"
-#include "gateway/server/http/server/input_buffer.hpp"
 #include "messages/stream.hpp"
 
 namespace dkv::http {
@@ -27,6 +26,10 @@ class CallReader {
   std::optional<CloseCode> ending() const { return ending_; }
   /// How many the client has sent.
   std::uint64_t pongs() const { return pongs_; }
+  std::uint64_t messages() const { return messages_; }
+  /// What has arrived of the next message.
+  std::size_t unfinished_bytes() const { return payload_.size() - message_start_ + partial_frame_.size(); }
+  std::size_t buffer_bytes() const { return payload_.capacity() + partial_frame_.capacity(); }
 
   bool has_calls() const { return next_ < calls_.size(); }
   /// The bytes of the next call, which are valid until the next change. Requires has_calls().
@@ -40,7 +43,9 @@ class CallReader {
 
   /// Forgets the calls and cancels. Requires !has_calls().
   void clear();
-  /// Frees empty buffers of more than `kept_bytes`.
+  /// Like end(), and frees the buffers.
+  void drop(CloseCode code);
+  /// Shrinks the buffers of more than `kept_bytes` that are less than half full.
   void trim(std::size_t kept_bytes);
 
  private:
@@ -53,7 +58,7 @@ class CallReader {
   std::size_t read_frames(std::string_view input, std::string& pongs);
   void split_message();
 
-  InputBuffer partial_frame_;
+  std::string partial_frame_;
   FrameReader frames_{stream::kMaxSentBytes};
   std::string payload_;            // whole messages, and the start of one more
   std::size_t message_start_ = 0;  // of that one
@@ -61,6 +66,7 @@ class CallReader {
   std::size_t next_ = 0;
   std::unordered_map<std::uint64_t, std::size_t> cancels_;  // with the number of calls before each
   std::uint64_t pongs_ = 0;
+  std::uint64_t messages_ = 0;
   std::optional<CloseCode> ending_;
 };
 

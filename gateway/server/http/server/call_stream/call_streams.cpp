@@ -113,6 +113,7 @@ void CallStreams::release(CallStream& stream) {
 
 void CallStreams::detach(CallStream& stream) {
   abandon_all(stream);
+  forget_unfinished(stream);
   stream.detach();
   --shared_.call_streams;
   touch(stream);
@@ -320,12 +321,60 @@ void CallStreams::flush(CallStream& stream) {
   if (wait.what == Wait::For::nothing) {
     detach(stream);
     connections_.remove(held);
-  } else if (wait.idle) {
+    return;
+  }
+  if (wait.idle) {
     connections_.await_idle(held, slice_.now() + shared_.limits.idle_timeout);
   } else {
     connections_.await(held, wait.deadline);
     if (stream.has_work()) connections_.make_due(held);
   }
+  if (stream.reader().unfinished_bytes() > kUncountedBytes) {
+    count_unfinished(stream);
+  } else if (!unfinished_.empty()) {
+    forget_unfinished(stream);
+  }
+}
+
+// ---- unfinished messages ----
+
+/// Such a message has as much time as an HTTP body. It cannot wait for its share, because cancels may follow
+/// it. So the oldest give way, which are those that have stalled.
+[[gnu::noinline]] void CallStreams::count_unfinished(CallStream& stream) {
+  Held& held = *stream.held();
+  const CallReader& reader = stream.reader();
+  Unfinished& message = unfinished_[&stream];
+  if (!message.memory || message.number != reader.messages()) {
+    message.number = reader.messages();
+    message.deadline = slice_.now() + shared_.limits.transfer_timeout;
+  }
+  unfinished_memory_bytes_ += reader.buffer_bytes() - message.memory.amount();
+  shared_.waiting_bodies.count(message.memory, held.exchange().sender, reader.buffer_bytes());
+  if (held.awaits == Wait::For::input && !stream.has_work()) {
+    if (slice_.now() >= message.deadline) return end_unfinished(stream);
+    connections_.await(held, std::min(held.deadline, message.deadline));
+  }
+  Budget& budget = *shared_.waiting_bodies.budget();
+  while (unfinished_.size() > 1 && unfinished_memory_bytes_ > budget.limit() / 2 / options_.loops) {
+    const auto oldest =
+        std::ranges::min_element(unfinished_, {}, [](const auto& one) { return one.second.deadline; });
+    budget.note_refusal();
+    end_unfinished(*oldest->first);
+  }
+}
+
+void CallStreams::forget_unfinished(CallStream& stream) {
+  const auto found = unfinished_.find(&stream);
+  if (found == unfinished_.end()) return;
+  unfinished_memory_bytes_ -= found->second.memory.amount();
+  unfinished_.erase(found);
+}
+
+void CallStreams::end_unfinished(CallStream& stream) {
+  forget_unfinished(stream);
+  stream.reader().drop(CloseCode::going_away);
+  abandon_all(stream);
+  connections_.make_due(*stream.held());
 }
 
 }  // namespace dkv::http
