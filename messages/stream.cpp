@@ -98,7 +98,7 @@ std::size_t value_bytes(std::string_view bytes) {
 
 std::optional<std::uint64_t> decode_cancel(std::string_view value) {
   if (value.starts_with('\x93')) return std::nullopt;  // the usual start of a call
-  Unpacker in;
+  thread_local Unpacker in;
   in.parse(value, 2);
   in.array(1);
   const std::uint64_t id = in.uint();

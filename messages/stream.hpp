@@ -17,6 +17,8 @@ namespace dkv::stream {
 inline constexpr std::size_t kMaxSentBytes = std::size_t{64} << 10;
 /// Of one stream.
 inline constexpr std::size_t kMaxOpenCalls = 4096;
+/// Of a message: enough for all open calls, and for all that fit into it.
+inline constexpr std::size_t kMaxCancels = 2 * kMaxOpenCalls;
 // A call beyond these limits must use HTTP. They bound what one call costs the event loop.
 inline constexpr std::size_t kMaxCallBytes = std::size_t{16} << 10;
 inline constexpr std::size_t kMaxCallOperations = 256;  // with those for content types

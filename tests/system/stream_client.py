@@ -23,6 +23,7 @@ GET, PUT, DELETE, INCREMENT, TOUCH, CHECK = range(1, 7)
 OK, NOT_FOUND, BAD_REQUEST, TOO_LARGE, OVERLOADED, UNAVAILABLE, UNKNOWN_OUTCOME = 0, 1, 3, 4, 6, 7, 8
 DISK_FULL, CONDITION_FAILED, ABORTED, REUSED, UNAUTHENTICATED, FORBIDDEN, LEASE_ENDED, REPEAT = 9, 14, 16, 17, 18, 19, 20, 21
 TYPE_KEY = b"\xff\xffdkv\xfftype"
+MAX_CANCELS = 8192  # in a message
 MAX_MESSAGE_BYTES = 64 << 10
 Operation = Sequence[Any]
 
@@ -144,7 +145,8 @@ class Stream:
         return list(numbered)
 
     def cancel(self, *request_ids: int) -> None:
-        self.socket.sendall(messages(map(pack_cancel, request_ids)))
+        for at in range(0, len(request_ids), MAX_CANCELS):
+            self.socket.sendall(messages(map(pack_cancel, request_ids[at:at + MAX_CANCELS])))
 
     def reply(self, request_id: int) -> Reply:
         while request_id not in self.replies:

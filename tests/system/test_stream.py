@@ -223,6 +223,14 @@ class Connections(StreamTest):
         bystander.cancel(12345)
         self.assertEqual((bystander.reply(1).code, bystander.pongs), (OK, [b"there?"]))
 
+    def test_a_message_has_a_limited_number_of_cancels(self) -> None:
+        stream = self.open(self.lone_node())
+        cancels = b"".join(map(wire.pack_cancel, range(8192, 0, -1)))
+        stream.socket.sendall(wire.frame(wire.pack_call(5000, [[PUT, b"k", b"v"]]) + cancels) + wire.frame(cancels) * 20)
+        self.assertEqual(stream.call([GET, b"k"]).code, wire.NOT_FOUND, "a cancel concerns only the calls before it")
+        stream.socket.sendall(wire.frame(cancels + wire.pack_cancel(1)))
+        self.assertEqual(stream.close_code(), 1009)
+
     def test_a_client_that_does_not_read_holds_little_and_harms_nobody(self) -> None:
         cluster = self.lone_node("--memory", "256MiB")
         cluster.http("a", "PUT", "/v1/kv/k", bytes(60000))

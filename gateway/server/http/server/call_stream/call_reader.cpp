@@ -39,12 +39,15 @@ std::size_t CallReader::read_frames(std::string_view input, std::string& pongs) 
 
 void CallReader::split_message() {
   ++messages_;
+  const std::size_t most_cancels = cancels_.size() + stream::kMaxCancels;
   do {
     const std::string_view rest = std::string_view(payload_).substr(message_start_);
     const std::size_t bytes = stream::value_bytes(rest);
     if (bytes == 0) return end(CloseCode::malformed_message);
     if (const auto id = stream::decode_cancel(rest.substr(0, bytes))) {
-      cancels_[*id] = calls_.size();
+      if (cancels_.size() == most_cancels) return end(CloseCode::too_large);
+      cancels_.push_back({*id, calls_.size()});
+      are_cancels_sorted_ = false;
     } else if (bytes < kShortestCallBytes) {
       return end(CloseCode::malformed_message);
     } else {
@@ -64,10 +67,10 @@ std::string_view CallReader::next_call() {
   return std::string_view(payload_).substr(call.start, call.bytes);
 }
 
-bool CallReader::is_cancelled(std::uint64_t request_id) const {
-  if (cancels_.empty()) return false;
-  const auto cancel = cancels_.find(request_id);
-  return cancel != cancels_.end() && cancel->second >= next_;
+bool CallReader::has_cancel(const Cancel& earliest) {
+  if (!std::exchange(are_cancels_sorted_, true)) std::ranges::sort(cancels_);
+  const auto found = std::ranges::lower_bound(cancels_, earliest);
+  return found != cancels_.end() && found->request_id == earliest.request_id;
 }
 
 void CallReader::clear() {

@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "gateway/server/http/protocol/websocket.hpp"
@@ -35,11 +34,11 @@ class CallReader {
   /// The bytes of the next call, which are valid until the next change. Requires has_calls().
   std::string_view next_call();
   /// Whether a cancel has followed the call that next_call() has returned last.
-  bool is_cancelled(std::uint64_t request_id) const;
+  bool is_cancelled(std::uint64_t request_id) { return !cancels_.empty() && has_cancel({request_id, next_}); }
 
   /// These two concern the calls that were handed out before the last clear().
-  bool has_cancels() const { return !cancels_.empty(); }
-  bool cancels(std::uint64_t request_id) const { return cancels_.contains(request_id); }
+  std::size_t cancel_count() const { return cancels_.size(); }
+  bool cancels(std::uint64_t request_id) { return has_cancel({request_id, 0}); }
 
   /// Forgets the calls and cancels. Requires !has_calls().
   void clear();
@@ -53,7 +52,14 @@ class CallReader {
     std::uint32_t start = 0;
     std::uint32_t bytes = 0;
   };
+  struct Cancel {
+    std::uint64_t request_id = 0;
+    std::size_t calls_before = 0;
+    auto operator<=>(const Cancel&) const = default;
+  };
 
+  /// Whether there is one with that id, after at least so many calls.
+  bool has_cancel(const Cancel& earliest);
   /// Returns the bytes of the whole frames in `input`.
   std::size_t read_frames(std::string_view input, std::string& pongs);
   void split_message();
@@ -64,7 +70,8 @@ class CallReader {
   std::size_t message_start_ = 0;  // of that one
   std::vector<Span> calls_;        // in payload_
   std::size_t next_ = 0;
-  std::unordered_map<std::uint64_t, std::size_t> cancels_;  // with the number of calls before each
+  std::vector<Cancel> cancels_;  // not hashed, because the client could choose ids that collide
+  bool are_cancels_sorted_ = true;
   std::uint64_t pongs_ = 0;
   std::uint64_t messages_ = 0;
   std::optional<CloseCode> ending_;

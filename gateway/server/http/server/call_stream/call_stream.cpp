@@ -53,6 +53,7 @@ bool CallStream::read() {
     reader_.add({piece.data(), received.bytes}, writer_.frames());
     slice_.spend(Slice::kEffortPerTransfer + received.bytes);
     bytes += received.bytes;
+    if (reader_.cancel_count() > stream::kMaxOpenCalls) break;  // a flood of them would make a long turn
   }
   slice_.read_clock();  // a deadline must be compared with a time after the call's arrival
   const bool has_stalled = std::exchange(held_->exchange().may_be_cancelled, false) || slice_.has_stalled();

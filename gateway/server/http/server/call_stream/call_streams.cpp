@@ -99,7 +99,7 @@ void CallStreams::catch_up(CallStream& stream) {
 void CallStreams::read(CallStream& stream) {
   if (!stream.read()) return;
   if (stream.is_given_up()) return abandon_all(stream);
-  if (!stream.reader().has_cancels()) return;
+  if (stream.reader().cancel_count() == 0) return;
   for (const auto& call : stream.calls()) {
     if (stream.reader().cancels(call->id())) abandon(*call);
   }
