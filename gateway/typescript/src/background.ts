@@ -13,7 +13,7 @@ export class Background {
 
   countCall(change: 1 | -1): void {
     this.#calls += change;
-    this.#setTimer();
+    if (this.#requests.size > 0) this.#setTimer();
   }
 
   /** Awaits `outcome`, and aborts its request if the client becomes idle. */

@@ -37,6 +37,8 @@ export interface EntryJson {
   value?: Bytes;
   value_b64?: string;
   etag?: string | undefined;
+  /** On the stream, in place of the ETag. */
+  version?: Version | undefined;
   ttl_ms?: number | undefined;
   content_type?: string | undefined;
   lease?: string | undefined;
@@ -56,7 +58,7 @@ export class Entry extends Keyed {
   constructor(json: EntryJson, key = keyOf(json), value = valueOf(json)) {
     super(key);
     defineField(this, "value", value);
-    this.version = fromEtag(json.etag);
+    this.version = versionOf(json);
     this.ttlMs = json.ttl_ms;
     this.contentType = json.content_type;
     this.lease = json.lease;
@@ -69,6 +71,10 @@ export class Entry extends Keyed {
 
 export function keyOf(json: EntryJson): Bytes {
   return fromJsonField(json.key, json.key_b64) ?? "";
+}
+
+export function versionOf(json: EntryJson): Version {
+  return json.version ?? fromEtag(json.etag);
 }
 
 export function valueOf(json: EntryJson): Bytes {

@@ -19,17 +19,12 @@ export class HeadStart implements Attempt {
   /** The results of a prompt success. Otherwise undefined, and the caller must pass this to Call.run(). */
   results(signal: AbortSignal | undefined): Promise<ResultJson[] | undefined> {
     return new Promise((resolve) => {
-      let isSettled = false;
       let cancel: (() => void) | undefined;
-      const settle = (results?: ResultJson[]): void => {
-        if (isSettled) return;
-        isSettled = true;
+      this.transfer.onNews = (successes) => {
         cancel?.();
-        if (results) this.onSuccess();
-        resolve(results);
+        if (successes) this.onSuccess();
+        resolve(successes);
       };
-      this.transfer.onSlow = settle;
-      this.transfer.response.then(({ successes }) => { settle(successes); }, () => { settle(); });
       if (signal) cancel = onAbort(signal, () => { this.transfer.abort(signal.reason); });
     });
   }

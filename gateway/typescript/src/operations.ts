@@ -1,11 +1,11 @@
 // Operations and conditions: how each is written in a batch, and how its result is read.
 import { type Bytes, checkedBytes, jsonField, toText } from "./bytes.js";
-import { Entry, type EntryJson, type Listing, listingOf, valueOf } from "./entry.js";
+import { Entry, type EntryJson, type Listing, listingOf, valueOf, versionOf } from "./entry.js";
 import type { ErrorJson } from "./errors.js";
 import { baseOf, checkedDelay, checkedJob, readReceipt } from "./jobs/layout.js";
 import { checkedOptions, type WriteName } from "./options.js";
 import { checkedMs, durationText } from "./time.js";
-import { fromEtag, toEtag, type Version } from "./versions.js";
+import { toEtag, type Version } from "./versions.js";
 
 /** Made by ifVersion(), ifValue(), ifExists() and ifMissing(). */
 export type Condition = { if_match: string } | { if_none_match: "*" } | { if_value: Bytes };
@@ -138,7 +138,7 @@ const isFound = (json: ResultJson): boolean => json.error === undefined;
 
 function readValue(json: ResultJson): Bytes | undefined {
   if (!isFound(json)) return undefined;
-  fromEtag(json.etag); // throws if the result is no record
+  versionOf(json); // throws if the result is no record
   return valueOf(json);
 }
 
@@ -157,7 +157,7 @@ export const op = {
   put(key: Bytes, value: Bytes, options: PutOptions = {}): Operation<PutResult> {
     const fields = write("put", key, options);
     fields.value = checkedBytes("value", value);
-    return { fields, read: (json) => ({ version: fromEtag(json.etag), created: json.status === 201 }) };
+    return { fields, read: (json) => ({ version: versionOf(json), created: json.status === 201 }) };
   },
 
   delete(key: Bytes, options: Conditional = {}): Operation<boolean> {
@@ -169,13 +169,13 @@ export const op = {
     fields.by = checkedInteger("the amount", by);
     if (options.min !== undefined) fields.min = checkedInteger("a bound", options.min);
     if (options.max !== undefined) fields.max = checkedInteger("a bound", options.max);
-    return { fields, read: (json) => ({ value: BigInt(toText("value", json.value ?? "")), version: fromEtag(json.etag) }) };
+    return { fields, read: (json) => ({ value: BigInt(toText("value", json.value ?? "")), version: versionOf(json) }) };
   },
 
   touch(key: Bytes, options: TouchOptions): Operation<Version | undefined> {
     const fields = write("touch", key, options);
     if (fields.ttl === undefined && fields.lease === undefined) throw new TypeError("a touch needs ttlMs or lease");
-    return { fields, read: (json) => (isFound(json) ? fromEtag(json.etag) : undefined) };
+    return { fields, read: (json) => (isFound(json) ? versionOf(json) : undefined) };
   },
 
   /** Tests the condition and writes nothing. Beside a write, it needs an atomic batch. */

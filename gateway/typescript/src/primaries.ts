@@ -40,13 +40,15 @@ export class Primaries {
 
   /** The one of `urls` that is the slot's primary, if there is one. */
   ofSlot(slot: number, urls: readonly string[]): string | undefined {
-    let [low, high] = [0, this.#ranges.length - 1];
+    let low = 0;
+    let high = this.#ranges.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
       if ((this.#ranges[middle] as Range).last < slot) low = middle + 1;
       else high = middle;
     }
-    return this.#ranges[low]?.urls.find((url) => urls.includes(url));
+    for (const url of urls) if (this.#ranges[low]?.urls.includes(url)) return url;
+    return undefined;
   }
 
   /** The same for the first write, or else the first read. A replica read needs no primary. */

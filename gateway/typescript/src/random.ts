@@ -1,5 +1,6 @@
 // Random names: the keys of idempotent writes, and the ids of jobs.
 import { toBytes, toText } from "./bytes.js";
+import { afterThisTask } from "./time.js";
 
 /** A call of getRandomValues() costs a fifth of an add in a batch, so it serves the ids of many jobs. */
 const DIGITS_PER_DRAW = 2048;
@@ -8,12 +9,19 @@ const DRAW_LIFE_MS = 20;
 const KEY_DIGITS = 32;
 const HEX = toBytes("0123456789abcdef");
 const digitOf = (byte: number): number => HEX[byte & 15] as number;
+/** A new array would cost more than the draw. */
+const scratch = new Uint8Array(DIGITS_PER_DRAW);
 
 let unused = "";
 let drawnAt = 0;
+/** Of the keys of the current task. */
+let keyPrefix: string | undefined;
+let keyCount = 0;
 
 function draw(count: number): string {
-  return toText("value", crypto.getRandomValues(new Uint8Array(count)).map(digitOf));
+  const digits = crypto.getRandomValues(scratch.subarray(0, count));
+  for (let at = 0; at < count; at++) digits[at] = digitOf(digits[at] as number);
+  return toText("value", digits);
 }
 
 /** In lowercase hex. REQUIRES: at most DIGITS_PER_DRAW. */
@@ -26,9 +34,13 @@ export function randomDigits(count: number): string {
 }
 
 /**
- * Always a new draw, because a repeated key would lose a write.
+ * Each task has a new draw, because a repeated key would lose a write. Its keys differ in a count, which is much cheaper.
  * The prefix tells the node that a retry keeps the order of its operations, which saves a commit.
  */
 export function randomKey(): string {
-  return `fixed-order:${draw(KEY_DIGITS)}`;
+  if (keyPrefix === undefined) {
+    [keyPrefix, keyCount] = [`fixed-order:${draw(KEY_DIGITS)}`, 0];
+    afterThisTask(() => { keyPrefix = undefined; });
+  }
+  return keyCount++ === 0 ? keyPrefix : `${keyPrefix}-${String(keyCount)}`;
 }

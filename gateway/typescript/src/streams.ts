@@ -31,9 +31,8 @@ export interface StreamAnswer extends Incoming {
 }
 
 export interface StreamTransfer extends Transfer {
-  readonly response: Promise<StreamAnswer>;
-  /** Called once, if there is no answer after 0.1 to 0.2 s. */
-  onSlow: (() => void) | undefined;
+  /** Called once: with the results if all are successes, and otherwise after any other end, or after 0.1 to 0.2 s without one. */
+  onNews: ((successes: ResultJson[] | undefined) => void) | undefined;
 }
 
 export interface Stream {

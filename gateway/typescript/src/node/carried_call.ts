@@ -1,4 +1,5 @@
 // One attempt of a call on a stream.
+import type { ResultJson } from "../operations.js";
 import type { StreamAnswer, StreamCall, StreamTransfer } from "../streams.js";
 import type { Stopwatch } from "../time.js";
 
@@ -9,20 +10,39 @@ export interface Carrier {
 
 export class CarriedCall implements StreamTransfer {
   readonly isShared = true;
-  readonly response: Promise<StreamAnswer>;
-  resolve!: (answer: StreamAnswer) => void;
-  reject!: (reason: unknown) => void;
-  onSlow: (() => void) | undefined;
+  onNews: StreamTransfer["onNews"];
   progress: Stopwatch | undefined;
   isSent = false;
   /** Whether the stream's timer has found it open before. */
   isOld = false;
+  #answer: StreamAnswer | undefined;
+  #failure: { reason: unknown } | undefined;
+  #response: Promise<StreamAnswer> | undefined;
+  #wake: (() => void) | undefined;
 
-  constructor(private readonly carrier: Carrier, readonly id: number, readonly call: StreamCall, readonly timeoutMs: number) {
-    this.response = new Promise((resolve, reject) => {
-      this.resolve = resolve;
-      this.reject = reject;
-    });
+  constructor(private readonly carrier: Carrier, readonly id: number, readonly call: StreamCall, readonly timeoutMs: number) {}
+
+  /** Most calls need only `onNews`, so the promise is created on demand. */
+  get response(): Promise<StreamAnswer> {
+    return (this.#response ??= this.#awaitEnd());
+  }
+
+  resolve(answer: StreamAnswer): void {
+    this.#answer = answer;
+    this.#wake?.();
+    this.report(answer.successes);
+  }
+
+  reject(reason: unknown): void {
+    this.#failure ??= { reason };
+    this.#wake?.();
+    this.report();
+  }
+
+  report(successes?: ResultJson[]): void {
+    const { onNews } = this;
+    this.onNews = undefined;
+    onNews?.(successes);
   }
 
   noteSilence(): void {
@@ -32,5 +52,11 @@ export class CarriedCall implements StreamTransfer {
   abort(reason: unknown = new Error("aborted")): void {
     this.carrier.cancel(this);
     this.reject(reason);
+  }
+
+  async #awaitEnd(): Promise<StreamAnswer> {
+    if (!this.#answer && !this.#failure) await new Promise<void>((resolve) => (this.#wake = resolve));
+    if (!this.#answer) throw this.#failure?.reason;
+    return this.#answer;
   }
 }

@@ -17,6 +17,9 @@ import { type SocketEvents, StreamSocket } from "./stream_socket.js";
 /** Also the pause after a refused upgrade. */
 const LONGEST_PATIENCE_MS = 60_000;
 
+/** On all streams of the process. */
+let openCalls = 0;
+
 /** A "retired" stream takes no new calls, and closes after its last one. A "failed" one has never opened. */
 type State = "opening" | "open" | "retired" | "closed" | "failed";
 
@@ -79,12 +82,12 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   /** REQUIRES: it is ready or opening. */
   send(call: StreamCall, timeoutMs: number): StreamTransfer {
     const carried = new CarriedCall(this, ++this.#lastId, call, timeoutMs);
-    const isAlone = this.#calls.size === 0;
     if (this.#timerSource !== setTimeout) this.#setTimer();
-    if (isAlone) this.#socket.keepProcessAlive(true);
+    if (this.#calls.size === 0) this.#socket.keepProcessAlive(true);
     this.#calls.set(carried.id, carried);
     // A lone caller should not pay for a turn of the event loop.
-    if (this.#outbox.push(carried) === 1) (isAlone ? afterThisTask : afterThisTurn)(this.#flush);
+    if (this.#outbox.push(carried) === 1) (openCalls === 0 ? afterThisTask : afterThisTurn)(this.#flush);
+    openCalls++;
     return carried;
   }
 
@@ -219,6 +222,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
 
   #forget({ id, isSent, call }: CarriedCall): void {
     this.#calls.delete(id);
+    openCalls--;
     if (isSent) this.#openBytes -= call.bytes;
     if (this.#calls.size > 0 || this.state === "opening") return;
     this.since = new Stopwatch();
@@ -247,7 +251,8 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     clearTimeout(this.#timer);
     if (this.#hasUnheardCancel) this.#socket.reset();
     else this.#socket.close();
-    for (const { isSent, reject } of this.#calls.values()) reject(isSent || wasOpening ? reason : new NotCarried("the stream has ended"));
+    for (const carried of this.#calls.values()) carried.reject(carried.isSent || wasOpening ? reason : new NotCarried("the stream has ended"));
+    openCalls -= this.#calls.size;
     this.#calls.clear();
   }
 
@@ -268,8 +273,7 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
     for (const carried of this.#calls.values()) {
       if (carried.isOld) {
         if (carried.id > this.#oldestServed) carried.progress = progress;
-        carried.onSlow?.();
-        carried.onSlow = undefined;
+        carried.report();
       }
       carried.isOld = true;
     }

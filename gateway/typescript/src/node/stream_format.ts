@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { Packr } from "msgpackr/pack";
 import { Unpackr } from "msgpackr/unpack";
 import type { Bytes } from "../bytes.js";
+import type { EntryJson } from "../entry.js";
 import type { Fields, Operation, ResultJson } from "../operations.js";
 import { type Batch, NotCarried, type StreamAnswer, type StreamCall } from "../streams.js";
 
@@ -20,6 +21,7 @@ const LONGEST_TTL_MS = 50 * 365 * 86_400_000;
 const [LEAST_COUNT, MOST_COUNT] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 const CODES = { get: 1, put: 2, delete: 3, increment: 4, touch: 5, check: 6 };
+const ACKS = ["committed", "local"];
 const TYPE_KEY = Buffer.from("\xff\xffdkv\xfftype", "latin1");
 const [NO_CONDITION, EXISTS, MISSING] = [[0], [2], [3]];
 const [FOREVER, KEEP] = [[0], [1]];
@@ -128,8 +130,7 @@ export function callOf(batch: Batch): StreamCall | undefined {
       list.push(operationOf(operation.fields, atomic));
       if (hasType(operation)) list.push(op === "get" ? [CODES.get, TYPE_KEY] : [CODES.put, TYPE_KEY, type]);
     }
-    const modes = [Number(fromReplica), ["committed", "local"].indexOf(ack ?? "committed"), list];
-    return { batch, body: atomic ? [...modes, true] : modes, bytes };
+    return { batch, body: [Number(fromReplica), ack === undefined ? 0 : ACKS.indexOf(ack), list, atomic], bytes };
   } catch (error) {
     if (error === UNUSUAL) return undefined;
     throw error;
@@ -167,9 +168,14 @@ function dataOf(data: Text): Bytes {
   return typeof data === "string" || !text.includes("\ufffd") ? text : new Uint8Array(data);
 }
 
-const etagOf = (epoch: Integer, seq: Integer): string => `"${String(epoch)}-${String(seq)}"`;
+const versionOf = (epoch: Integer, seq: Integer): string => `${String(epoch)}-${String(seq)}`;
+const etagOf = (epoch: Integer, seq: Integer): string => `"${versionOf(epoch, seq)}"`;
 const ttlIn = (ms: Integer | undefined): number | undefined => (ms ? Number(ms) : undefined);
 const typeIn = (type: Text | undefined): string | undefined => (type?.length ? type.toString() : undefined);
+
+function itemOf([key, epoch, seq, value, ttlMs, type]: Item): EntryJson {
+  return { key: dataOf(key), version: versionOf(epoch, seq), value: dataOf(value), ttl_ms: ttlIn(ttlMs), content_type: typeIn(type) };
+}
 
 function failureOf([code, message, epoch = 0, seq = 0]: Failure, prefix?: Bytes): ResultJson {
   const [name, status] = ERRORS[code] ?? ["internal", 500];
@@ -177,17 +183,22 @@ function failureOf([code, message, epoch = 0, seq = 0]: Failure, prefix?: Bytes)
   return { status, etag, error: { code: name, message: message.toString() } };
 }
 
-function successOf({ op, prefix }: Fields, [, epoch, seq, created, value, ttlMs]: Success, ofType: Success | undefined): ResultJson {
-  const etag = etagOf(epoch, seq);
-  if (op !== "get" && op !== "increment") return { status: created ? 201 : 200, etag };
-  if (prefix !== undefined) {
-    const items = (unpackr.unpack(value as Buffer) as Item[]).map((item) =>
-      ({ key: dataOf(item[0]), etag: etagOf(item[1], item[2]), value: dataOf(item[3]), ttl_ms: ttlIn(item[4]), content_type: typeIn(item[5]) }));
-    return { status: 200, etag, items };
+function successOf({ fields, needsOnlyValue }: Operation, result: Success, ofType: Success | undefined): ResultJson {
+  if (fields.prefix !== undefined) {
+    const items = fields.op === "get" ? unpackr.unpack(result[4] as Buffer) as Item[] : [];
+    return { status: 200, etag: etagOf(result[1], result[2]), items: items.map(itemOf) };
   }
+  const version = needsOnlyValue ? "" : versionOf(result[1], result[2]);
+  if (fields.op !== "get" && fields.op !== "increment") return { status: result[3] ? 201 : 200, version };
   // The type's result tells the lease: its slot plus one, and its version.
-  const lease = ofType?.[5] ? [Number(ofType[5]) - 1, ofType[1], ofType[2], ttlMs].join("-") : undefined;
-  return { status: 200, etag, value: dataOf(value), ttl_ms: ttlIn(ttlMs), content_type: typeIn(ofType?.[4]), lease };
+  const lease = ofType?.[5] ? [Number(ofType[5]) - 1, ofType[1], ofType[2], result[5]].join("-") : undefined;
+  return { status: 200, version, value: dataOf(result[4]), ttl_ms: ttlIn(result[5]), content_type: typeIn(ofType?.[4]), lease };
+}
+
+/** An atomic batch has the status of its failure, and any other has one only if nothing has run. */
+function statusOf(results: (Success | Failure)[], atomic: boolean): number {
+  const failure = results.find(([code]) => code !== OK && code !== NOT_FOUND && code !== ABORTED) as Failure | undefined;
+  return failure && (atomic || results.every(([code]) => REFUSALS.includes(code))) ? failureOf(failure).status : 200;
 }
 
 /** A reply, as the response that a plain request would have had. */
@@ -198,26 +209,31 @@ export class Answer implements StreamAnswer {
   readonly #session: SessionState | undefined;
 
   /** Throws NotCarried if the node asks for that, and any other error for a malformed reply. */
-  constructor({ operations, atomic }: Batch, [, type, , body, session]: Reply) {
-    this.#session = session;
-    if (type === 0) {
-      if ([BAD_REQUEST, TOO_LARGE, REPEAT].includes((body as Failure)[0])) throw new NotCarried("the stream has not carried the call");
-      this.json = failureOf(body as Failure);
+  constructor({ operations, atomic }: Batch, reply: Reply) {
+    this.#session = reply[4];
+    if (reply[1] === 0) {
+      const failure = reply[3] as Failure;
+      if ([BAD_REQUEST, TOO_LARGE, REPEAT].includes(failure[0])) throw new NotCarried("the stream has not carried the call");
+      this.json = failureOf(failure);
       this.status = (this.json as ResultJson).status;
       return;
     }
-    const all = body as (Success | Failure)[];
+    const all = reply[3] as (Success | Failure)[];
+    const results = new Array<ResultJson>(operations.length);
     let at = 0;
-    const results = operations.map((operation) => {
-      const [result, ofType] = [all[at++] as Success | Failure, hasType(operation) ? all[at++] : undefined];
-      const { fields } = operation;
-      return result[0] === OK ? successOf(fields, result as Success, ofType as Success | undefined) : failureOf(result as Failure, fields.prefix);
-    });
+    let hasFailure = false;
+    for (let index = 0; index < operations.length; index++) {
+      const operation = operations[index] as Operation;
+      const result = all[at++] as Success | Failure;
+      const ofType = hasType(operation) ? all[at++] : undefined;
+      hasFailure ||= result[0] !== OK && result[0] !== NOT_FOUND;
+      results[index] = result[0] === OK ? successOf(operation, result as Success, ofType as Success | undefined)
+        : failureOf(result as Failure, operation.fields.prefix);
+    }
     if (at !== all.length) throw new Error("the reply has the wrong number of results");
     this.json = { results };
-    const failure = all.find(([code]) => code !== OK && code !== NOT_FOUND && code !== ABORTED) as Failure | undefined;
-    if (!failure) this.successes = all.some(([code]) => code === ABORTED) ? undefined : results;
-    else if (atomic || all.every(([code]) => REFUSALS.includes(code))) this.status = failureOf(failure).status;
+    if (hasFailure) this.status = statusOf(all, atomic);
+    else this.successes = results;
   }
 
   header(name: string): string | undefined {
