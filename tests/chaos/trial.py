@@ -31,7 +31,7 @@ from load import Load
 from lost_machines import lost_machines
 from lost_writes import LostWrites
 from machines import Machines, Pods, system
-from nodes import PROGRAMS, ROOT
+from nodes import PROGRAMS, ROOT, eventually
 from quota_load import QuotaLoad
 from revoked_streams import RevokedStreams
 from soak import soak
@@ -39,6 +39,7 @@ from strangers import Strangers
 from unattended import unattended
 from users import Users, add_client_user, add_flooding_user
 
+UPGRADE_S = 180
 OVERTIME_REST_S = 6  # between the faults that go on until every client has committed some transactions
 
 
@@ -96,6 +97,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         threads += [journal.repeat(users.change_one, 1.5, stop), journal.repeat(revoked.revoke_one, 3, stop)]
     compression.start()
     time.sleep(seconds)
+    eventually(lambda: not cluster.old_nodes, "the faults have upgraded every node", UPGRADE_S)
     faults.rest_s = OVERTIME_REST_S
     load.await_progress()
     stop.set()
