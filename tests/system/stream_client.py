@@ -170,6 +170,7 @@ class Stream:
         assert first & 0xf0 == 0x80 and size < 0x80, "the node neither fragments nor masks"
         payload = self._read(size if size < 126 else int.from_bytes(self._read(2 if size == 126 else 8)))
         if first & 0x0f == CLOSE:
+            assert payload[2:] == b"answered", payload
             raise Closed(int.from_bytes(payload[:2]))
         if first & 0x0f == PING:
             self.socket.sendall(frame(payload, PONG))

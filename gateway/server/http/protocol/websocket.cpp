@@ -113,9 +113,10 @@ void append_frame_head(std::string& output, Opcode opcode, std::size_t payload_b
   append_big_endian(output, payload_bytes, is_short ? 2 : 8);
 }
 
-void append_close_frame(std::string& output, CloseCode code) {
-  append_frame_head(output, Opcode::close, sizeof code);
+void append_close_frame(std::string& output, CloseCode code, std::string_view reason) {
+  append_frame_head(output, Opcode::close, sizeof code + reason.size());
   append_big_endian(output, std::to_underlying(code), sizeof code);
+  output += reason;
 }
 
 }  // namespace dkv::http

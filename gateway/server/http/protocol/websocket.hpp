@@ -63,6 +63,6 @@ class FrameReader {
 
 /// Appends the head of a frame that is not fragmented. Its payload must follow.
 void append_frame_head(std::string& output, Opcode opcode, std::size_t payload_bytes);
-void append_close_frame(std::string& output, CloseCode code);
+void append_close_frame(std::string& output, CloseCode code, std::string_view reason);
 
 }  // namespace dkv::http

@@ -55,15 +55,16 @@ class CallStream : public ServerTest {
 
 TEST_F(CallStream, ClosesWhenItIsIdleButNotWhileACallIsOpen) {
   options.idle_timeout = 300ms;
+  const std::string idle_close = std::string("\x88\x0a\x03\xe8") + "answered";
   backend.hold();
   auto busy = open();
   busy.send(put(1, {key}));
   backend.await_held(1);
-  EXPECT_EQ(open().receive_all(), "\x88\x02\x03\xe8");
+  EXPECT_EQ(open().receive_all(), idle_close);
   backend.release();
   const std::string received = busy.receive_all();
   EXPECT_TRUE(received.contains(results_for(1)));
-  EXPECT_TRUE(received.ends_with("\x88\x02\x03\xe8"));
+  EXPECT_TRUE(received.ends_with(idle_close));
 }
 
 TEST_F(CallStream, ACancelADeadlineAndACloseAbandonACallThatHasStarted) {

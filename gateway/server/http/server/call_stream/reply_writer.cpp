@@ -45,7 +45,7 @@ void ReplyWriter::end_message() {
 
 void ReplyWriter::add_close(CloseCode code) {
   end_message();
-  append_close_frame(frames_, code);
+  append_close_frame(frames_, code, "answered");  // a proxy's own close has the same codes
 }
 
 bool ReplyWriter::flush(Transport& transport, std::size_t& effort) {
