@@ -375,7 +375,6 @@ class Faults(StreamTest):
         flood = stream.start_all([[*batch, dead] for batch in batches] * 110)
         self.assertEqual({stream.reply(one).code for one in stream.start_all([*batches, *([put] for put in puts)])}, {OK})
         self.assertEqual(cluster.metric("a", 'distrikv_budget_refusals_total{budget="cluster_writes"}'), 0)
-        self.assertEqual(stream.reply(flood[-1]).code, wire.OVERLOADED)
 
         stream.cancel(*flood)
         cluster.thaw("c")

@@ -14,6 +14,8 @@ constexpr std::uint64_t kLanesPerBudget = 8;
 constexpr std::uint64_t kMaxLaneBytes = std::uint64_t{7} << 18;
 /// A healthy shard runs thousands of calls in this time.
 constexpr std::chrono::seconds kLanePatience{1};
+/// For a lane that waits only for other lanes. HTTP repeats a refused batch for as long.
+constexpr std::chrono::seconds kWidePatience{4};
 constexpr std::size_t kKeptLanes = 256;
 /// More than one, or a full lane for a dead shard and a healthy one would stop all batches for the latter.
 constexpr std::size_t kWideSharesPerShard = 2;
@@ -62,7 +64,7 @@ bool Lanes::has_capacity(const Lane& lane) const {
 }
 
 bool Lanes::reserve_waiting(Lane& lane, const StreamCall& call) const {
-  if (lane.wide != nullptr && lane.wide->waiting_bytes >= gate_.budget()->limit() / 2) {
+  if (lane.wide != nullptr && lane.wide->waiting_bytes >= gate_.budget()->limit() / 4 * 3) {
     gate_.budget()->note_refusal();
     return false;
   }
@@ -111,8 +113,9 @@ std::vector<Lanes::Released> Lanes::release(Clock::time_point now, bool ends) {
       const bool is_wanted = !ends && !call.exchange.is_abandoned();
       const bool runs = is_wanted && has_capacity(*lane);
       if (is_wanted && !runs) {
-        if (now < call.queued_at + kLanePatience) break;
-        lane->is_stuck = lane->running_bytes != 0;  // only leave() resets it
+        const bool is_full = lane->running_bytes >= share_bytes_;
+        if (now < call.queued_at + (is_full ? kLanePatience : kWidePatience)) break;
+        lane->is_stuck = is_full;
       }
       if (runs) add_running(*lane, call.price);
       if (lane->wide != nullptr) lane->wide->waiting_bytes -= call.price;
