@@ -15,15 +15,22 @@ import (
 	"distrikv"
 )
 
-// resolveAllTo makes the process resolve each name to the IPv4 addresses, without a network. Its test must not be parallel.
-func resolveAllTo(t *testing.T, addresses ...net.IP) {
-	before := net.DefaultResolver
-	t.Cleanup(func() { net.DefaultResolver = before })
+var resolved atomic.Pointer[[]net.IP]
+
+// The resolver is replaced only once, because a dial may outlast its test.
+func init() {
+	resolved.Store(new([]net.IP))
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		go answerDNS(far, addresses)
+		go answerDNS(far, *resolved.Load())
 		return near, nil
 	}}
+}
+
+// resolveAllTo makes the process resolve each name to the IPv4 addresses, without a network. Its test must not be parallel.
+func resolveAllTo(t *testing.T, addresses ...net.IP) {
+	before := resolved.Swap(&addresses)
+	t.Cleanup(func() { resolved.Store(before) })
 }
 
 func answerDNS(conn net.Conn, addresses []net.IP) {
