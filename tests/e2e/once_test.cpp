@@ -114,7 +114,7 @@ TEST_F(Once, ASessionSeesAtTheReplicaWhatItWrote) {
   }
   EXPECT_GT(at_the_replica, 50);
   // Nobody has come there yet.
-  session = "1;1:999999999999-1";
+  session = "1;1:9000000000000000-1";
   const HttpResponse ahead = ask(follower, "GET", kv_path("s") + "?read=replica&forward=false");
   EXPECT_EQ(ahead.status, 307);
   EXPECT_EQ(split_url(ahead.headers.at("location")).first, cluster_.http(lead));
