@@ -180,7 +180,9 @@ class CommandLine(doors.CommandLine, Impatient):
         done = super()._run(command, [*map(str.encode, options), *arguments], stdin)
         assert done.returncode >= 0, f"distrikv {command} crashed with {done.returncode}: {done.stderr!r}"
         if done.returncode and command in ("scan", "count", "del-all", "export", "import"):
-            raise Failed("unknown_outcome" if done.returncode == 3 else "bad_request", done.stderr.decode())
+            # Only an admin's export can fall back on a backup when an outage stalls its watch.
+            is_outage = done.returncode == 3 or b"(it does not advance), and a temporary backup needs the role admin" in done.stderr
+            raise Failed("unknown_outcome" if is_outage else "bad_request", done.stderr.decode())
         return done
 
     def one(self, operation: dict[str, Any]) -> Answer:
