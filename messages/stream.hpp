@@ -24,9 +24,6 @@ inline constexpr std::size_t kMaxCallBytes = std::size_t{16} << 10;
 inline constexpr std::size_t kMaxCallOperations = 256;  // with those for content types
 inline constexpr std::size_t kMaxReadBytes = std::size_t{64} << 10;
 
-/// Starts the Origin::connection that orders a stream's writes. With a number, it fits a short string.
-inline constexpr std::string_view kConnectionPrefix = "stream:";
-
 /// Its views point into the bytes that it was decoded from.
 struct Call {
   std::uint64_t deadline_ms = 0;     // on the stream's clock; 0: none

@@ -41,6 +41,8 @@ struct Origin {
   std::shared_ptr<const std::atomic<bool>> abandoned{};
   /// The request thread whose router takes the call, and to which its reply returns.
   std::uint8_t thread = 0;
+  /// `connection` only orders the writes of a stream, whose server records them in the slow log itself.
+  bool is_stream = false;
 
   bool is_abandoned() const { return abandoned && abandoned->load(std::memory_order_relaxed); }
 };

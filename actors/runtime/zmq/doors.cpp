@@ -1,7 +1,6 @@
 #include "actors/runtime/zmq/doors.hpp"
 
 #include "actors/runtime/node_usage.hpp"
-#include "messages/stream.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/endpoint.hpp"
 
@@ -73,8 +72,7 @@ void Doors::note_if_slow(Call& call, TimePoint now) {
   const RequestTrace trace = attribute(partial.get(), origin.came, now, origin.asked == Asked::wait);
   if (!is_large && !log.is_slow(trace.total())) return;
   if (!is_rpc) call.reply.trace = std::make_shared<const RequestTrace>(trace);
-  if (origin.connection.empty() || (!is_rpc && origin.connection.starts_with(stream::kConnectionPrefix)))
-    return;
+  if (origin.connection.empty() || origin.is_stream) return;
   const auto describe = [&](SlowRequest& request) {
     request.api = is_rpc ? "rpc" : "internal";
     request.operation = label_of(origin.asked);

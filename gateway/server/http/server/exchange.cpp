@@ -3,7 +3,6 @@
 #include <typeinfo>
 
 #include "messages/codec/little_endian.hpp"
-#include "messages/stream.hpp"
 #include "messages/value_buffers.hpp"
 
 namespace dkv::http {
@@ -13,8 +12,11 @@ CallPtr Exchange::next_call() {
   if (!call_) call_ = std::make_unique<Call>();
   key->fill(call_->request);
   sign(*call_);
-  if (order != 0) [[unlikely]]
-    append_little_endian(call_->origin.connection.assign(stream::kConnectionPrefix), order);
+  if (order != 0) [[unlikely]] {
+    // The prefix keeps it apart from other connections. With the number, it still fits a short string.
+    append_little_endian(call_->origin.connection.assign("stream:"), order);
+    call_->origin.is_stream = true;
+  }
   return std::move(call_);
 }
 
