@@ -6,7 +6,6 @@
 
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
-#include "messages/stream.hpp"
 
 namespace dkv {
 
@@ -114,11 +113,11 @@ TypedPlaces part_types(std::vector<Operation>& operations) {
 
 TypedPlaces join_types(std::vector<Operation>& operations) {
   TypedPlaces typed;
-  stream::join_types(operations, typed);
+  join_types(operations, typed);
   return typed;
 }
 
-void stream::join_types(std::vector<Operation>& operations, TypedPlaces& typed) {
+void join_types(std::vector<Operation>& operations, TypedPlaces& typed) {
   typed.clear();
   std::size_t joined = 0;
   for (std::size_t i = 0; i < operations.size(); ++i) {

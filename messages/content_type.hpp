@@ -36,6 +36,8 @@ std::size_t bytes_of_type(const Operation& operation);
 TypedPlaces part_types(std::vector<Operation>& operations);
 /// The other way round. What is behind no operation that it could belong to stays, and is refused.
 TypedPlaces join_types(std::vector<Operation>& operations);
+/// The same, but it reuses the memory of `typed`.
+void join_types(std::vector<Operation>& operations, TypedPlaces& typed);
 /// The results likewise: `typed` is what the functions above have returned for their operations.
 void part_types(std::vector<OperationResult>& results, const TypedPlaces& typed);
 void join_types(std::vector<OperationResult>& results, const TypedPlaces& typed);

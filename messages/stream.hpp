@@ -8,7 +8,6 @@
 #include <string>
 #include <string_view>
 
-#include "messages/content_type.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::stream {
@@ -38,9 +37,6 @@ std::optional<std::uint64_t> decode_cancel(std::string_view value);
 /// Overwrites `call`, and reuses its memory. Errors: too_large, bad_request. The request's id is then 0
 /// unless it could be read.
 Result<void> decode_call(std::string_view value, Call& call);
-
-/// Like dkv::join_types(), beside which it is defined, but it reuses the memory of `typed`.
-void join_types(std::vector<Operation>& operations, TypedPlaces& typed);
 
 /// What a message to the client starts with.
 void append_stamp(std::string& message, std::uint64_t time_ms, std::uint64_t topology_version);

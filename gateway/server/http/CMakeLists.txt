@@ -18,7 +18,7 @@ dkv_library(dkv_http
     queues/dead_jobs.cpp queues/job_list.cpp queues/queue_list.cpp queues/queue_metrics.cpp queues/queue_request.cpp
     server/answer_writer.cpp server/call_queue.cpp server/compression.cpp server/connection.cpp server/connection_table.cpp server/event_loop.cpp
     server/call_stream/call_reader.cpp server/call_stream/call_stream.cpp server/call_stream/call_streams.cpp server/call_stream/lanes.cpp
-    server/call_stream/reply_writer.cpp server/call_stream/stream_call.cpp
+    server/call_stream/reply_writer.cpp server/call_stream/stream_call.cpp server/call_stream/unfinished_messages.cpp
     server/exchange.cpp server/httplib_server.cpp server/input_buffer.cpp server/listener.cpp server/mailbox.cpp server/peer.cpp
     server/prefix_waits.cpp server/pressure.cpp server/queue_takes.cpp server/request_reader.cpp server/responder.cpp server/scan_threads.cpp
     server/server.cpp server/slow_requests.cpp

@@ -56,7 +56,8 @@ CallStreams::CallStreams(ConnectionTable& connections, CallQueue& calls, Shared&
       names_(names),
       slice_(slice),
       options_(options),
-      lanes_(shared.waiting_bodies, names, shared.forwarding_bytes / options.loops) {}
+      lanes_(shared.waiting_bodies, names, shared.forwarding_bytes / options.loops),
+      unfinished_(shared, options.loops) {}
 
 // ---- connections ----
 
@@ -113,7 +114,7 @@ void CallStreams::release(CallStream& stream) {
 
 void CallStreams::detach(CallStream& stream) {
   abandon_all(stream);
-  forget_unfinished(stream);
+  unfinished_.forget(stream);
   stream.detach();
   --shared_.call_streams;
   touch(stream);
@@ -332,46 +333,27 @@ void CallStreams::flush(CallStream& stream) {
   if (stream.reader().unfinished_bytes() > kUncountedBytes) {
     count_unfinished(stream);
   } else if (!unfinished_.empty()) {
-    forget_unfinished(stream);
+    unfinished_.forget(stream);
   }
 }
 
 // ---- unfinished messages ----
 
-/// Such a message has as much time as an HTTP body. It cannot wait for its share, because cancels may follow
-/// it. So the oldest give way, which are those that have stalled.
 [[gnu::noinline]] void CallStreams::count_unfinished(CallStream& stream) {
   Held& held = *stream.held();
-  const CallReader& reader = stream.reader();
-  Unfinished& message = unfinished_[&stream];
-  if (!message.memory || message.number != reader.messages()) {
-    message.number = reader.messages();
-    message.deadline = slice_.now() + shared_.limits.transfer_timeout;
-  }
-  unfinished_memory_bytes_ += reader.buffer_bytes() - message.memory.amount();
-  shared_.waiting_bodies.count(message.memory, held.exchange().sender, reader.buffer_bytes());
+  const Clock::time_point deadline = unfinished_.count(stream, slice_.now());
   if (held.awaits == Wait::For::input && !stream.has_work()) {
-    if (slice_.now() >= message.deadline) return end_unfinished(stream);
-    connections_.await(held, std::min(held.deadline, message.deadline));
+    if (slice_.now() >= deadline) return end_unfinished(stream);
+    connections_.await(held, std::min(held.deadline, deadline));
   }
-  Budget& budget = *shared_.waiting_bodies.budget();
-  while (unfinished_.size() > 1 && unfinished_memory_bytes_ > budget.limit() / 2 / options_.loops) {
-    const auto oldest =
-        std::ranges::min_element(unfinished_, {}, [](const auto& one) { return one.second.deadline; });
-    budget.note_refusal();
-    end_unfinished(*oldest->first);
+  while (CallStream* oldest = unfinished_.next_to_drop()) {
+    shared_.waiting_bodies.budget()->note_refusal();
+    end_unfinished(*oldest);
   }
-}
-
-void CallStreams::forget_unfinished(CallStream& stream) {
-  const auto found = unfinished_.find(&stream);
-  if (found == unfinished_.end()) return;
-  unfinished_memory_bytes_ -= found->second.memory.amount();
-  unfinished_.erase(found);
 }
 
 void CallStreams::end_unfinished(CallStream& stream) {
-  forget_unfinished(stream);
+  unfinished_.forget(stream);
   stream.reader().drop(CloseCode::going_away);
   abandon_all(stream);
   connections_.make_due(*stream.held());

@@ -12,6 +12,7 @@
 #include "gateway/server/http/server/call_queue.hpp"
 #include "gateway/server/http/server/call_stream/call_stream.hpp"
 #include "gateway/server/http/server/call_stream/lanes.hpp"
+#include "gateway/server/http/server/call_stream/unfinished_messages.hpp"
 
 namespace dkv::http {
 
@@ -61,13 +62,6 @@ class CallStreams {
   void begin_stop();
 
  private:
-  /// A message of which more than kUncountedBytes have arrived.
-  struct Unfinished {
-    std::uint64_t number = 0;  // see CallReader::messages()
-    Clock::time_point deadline;
-    Reservation memory;
-  };
-
   void read(CallStream& stream);
   void start_calls(CallStream& stream);
   Result<void> start_call(CallStream& stream, const Caller& caller, std::size_t bytes);
@@ -86,7 +80,6 @@ class CallStreams {
   void detach(CallStream& stream);
 
   void count_unfinished(CallStream& stream);
-  void forget_unfinished(CallStream& stream);
   void end_unfinished(CallStream& stream);
 
   ConnectionTable& connections_;
@@ -100,8 +93,7 @@ class CallStreams {
   Lanes lanes_;
   std::unordered_map<const CallStream*, std::unique_ptr<CallStream>> streams_;
   std::vector<CallStream*> touched_;
-  std::unordered_map<CallStream*, Unfinished> unfinished_;
-  std::uint64_t unfinished_memory_bytes_ = 0;  // their sum
+  UnfinishedMessages unfinished_;  // those of which more than kUncountedBytes have arrived
   std::vector<std::unique_ptr<StreamCall>> spare_calls_;
   stream::Call given_;                                          // the last that was decoded
   Clock::time_point next_deadline_ = Clock::time_point::max();  // no open call has an earlier one

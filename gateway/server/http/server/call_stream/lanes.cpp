@@ -22,13 +22,17 @@ constexpr std::size_t kWideSharesPerShard = 2;
 /// One node's failure may stop several shards.
 constexpr std::size_t kWideShares = kLanesPerBudget / 2;
 
-/// A negative change wraps around.
-void add_running(Lane& lane, std::size_t change) {
-  lane.running_bytes += change;
+/// Passes `change` each sum that counts the lane's running calls.
+void change_running(Lane& lane, const auto& change) {
+  change(lane.running_bytes);
   if (lane.wide == nullptr) return;
-  lane.wide->running_bytes += change;
+  change(lane.wide->running_bytes);
   for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1)
-    lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))] += change;
+    change(lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))]);
+}
+
+void add_running(Lane& lane, std::size_t bytes) {
+  change_running(lane, [bytes](auto& sum) { sum += bytes; });
 }
 }  // namespace
 
@@ -101,7 +105,7 @@ Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, bool ma
 }
 
 void Lanes::leave(StreamCall& call, bool is_served) {
-  add_running(*call.lane, -call.price);
+  change_running(*call.lane, [&call](auto& sum) { sum -= call.price; });
   if (is_served || call.lane->running_bytes == 0) call.lane->is_stuck = false;
 }
 

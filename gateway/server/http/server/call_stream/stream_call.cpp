@@ -67,7 +67,7 @@ Result<void> check_as_batch(const rpc::Request& request) {
 Result<void> StreamCall::prepare(stream::Call& given, const AuthorizedBackend& backend) {
   rpc::Request& request = given.request;
   id_ = request.request_id;
-  stream::join_types(request.operations, typed_);
+  join_types(request.operations, typed_);
   if (auto checked = check_as_batch(request); !checked) return checked;
   const bool is_lone = request.operations.size() == 1 && !request.atomic;
   if (!given.idempotency_key.empty() && (!is_lone || rpc::has_writes(request))) {

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "gateway/server/http/server/connection_table.hpp"
+#include "messages/content_type.hpp"
 #include "messages/stream.hpp"
 
 namespace dkv::http {
