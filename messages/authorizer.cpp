@@ -90,6 +90,17 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
   return Error{Errc::forbidden, "no user may send this kind of request"};
 }
 
+std::vector<OperationResult> forbidden_results(const Caller& caller, std::span<const Operation> operations) {
+  std::vector<OperationResult> results(operations.size(), aborted());
+  for (std::size_t i = 0; i < operations.size(); ++i) {
+    const auto allowed = authorize(caller, operations[i]);
+    if (allowed) continue;
+    results[i] = OperationResult::failed(allowed.error().code, allowed.error().message);
+    break;
+  }
+  return results;
+}
+
 bool sees_quota(const Caller& caller, std::string_view prefix) {
   const auto is_within = [&](const std::string& granted) { return granted.starts_with(prefix); };
   return has_role(caller, UserRole::monitor) || authorize_watch(caller, prefix).has_value() ||

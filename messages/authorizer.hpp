@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string_view>
+#include <vector>
 
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
@@ -28,6 +30,10 @@ Result<void> authorize_watch(const Caller& caller, std::string_view prefix);
 
 /// Any rpc request. One with operations passes only if all of them do.
 Result<void> authorize(const Caller& caller, const rpc::Request& request);
+
+/// The results of a batch that authorize() has refused: its first forbidden operation has that error, and all
+/// others are aborted.
+std::vector<OperationResult> forbidden_results(const Caller& caller, std::span<const Operation> operations);
 
 /// Monitors see every quota. A user sees those within its grants, and the wider ones that limit its writes. A
 /// refusal would tell it their use anyway.

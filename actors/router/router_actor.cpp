@@ -124,8 +124,11 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     return reply(std::move(call), Error{Errc::unavailable, "the node is starting: try again in a moment"}, out);
   // The operations of an ordinary batch succeed or fail independently, so admit() authorizes those.
   if (request.type != rpc::Type::operations || request.atomic) {
-    if (auto allowed = authorize(request.caller, request); !allowed)
-      return reply(std::move(call), allowed.error(), out);
+    if (auto allowed = authorize(request.caller, request); !allowed) {
+      if (request.operations.size() <= 1) return reply(std::move(call), allowed.error(), out);
+      auto results = forbidden_results(request.caller, request.operations);
+      return reply(std::move(call), std::move(results), out);
+    }
   }
   if (request.wait) {
     if (auto valid = rpc::check_wait(request); !valid)

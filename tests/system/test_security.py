@@ -14,7 +14,7 @@ from distrikv import protocol
 from nodes import PATIENCE_S, eventually, log_in, request
 from system_test import SystemTest
 
-OK, UNAUTHENTICATED, FORBIDDEN = 0, 18, 19
+OK, ABORTED, UNAUTHENTICATED, FORBIDDEN = 0, 16, 18, 19
 OPERATIONS = {"get": distrikv.get, "put": lambda key: distrikv.put(key, "1"), "increment": distrikv.increment,
               "touch": lambda key: distrikv.touch(key, 1000),
               "check": lambda key: distrikv.check(key, distrikv.if_value("2")), "delete": distrikv.delete}
@@ -53,7 +53,7 @@ class SecurityTest(SystemTest):
                 self.assertEqual(self.codes(revoked, operation("app/k")), UNAUTHENTICATED)
                 self.assertEqual(self.codes(reader, operation("app/k")), [OK if name in ("get", "check") else FORBIDDEN])
                 self.assertEqual(self.codes(writer, operation("apple"), operation("app/k")), [FORBIDDEN, OK])
-        self.assertEqual(self.codes(writer, distrikv.put("app/{t}", "1"), distrikv.put("{t}", "1"), atomic=True), FORBIDDEN)
+        self.assertEqual(self.codes(writer, distrikv.put("app/{t}", "1"), distrikv.put("{t}", "1"), atomic=True), [ABORTED, FORBIDDEN])
         self.assertEqual(self.codes(reader, distrikv.get_prefix("app/"), atomic=True), [OK])
         self.assertEqual(self.codes(reader, distrikv.get_prefix("app"), atomic=True), FORBIDDEN)
         self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "0")
@@ -64,6 +64,19 @@ class SecurityTest(SystemTest):
             self.assertIn("forbidden", refused.stderr)
         for line in "quota set a 1MiB", "quota remove a", "node zone a z", "failover s1", "promote s1 --to a", "rebuild-keepers":
             self.assertIn("needs the role admin", cluster.cli(*line.split(), credentials=cluster.folder / "reader.json").stderr, line)
+
+    def test_a_forbidden_batch_names_its_operation(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        shop = self.add_user(cluster, "shop", "--write=app/", "--write={app/")
+        self.assertEqual(cluster.http("a", "POST", "/v1/queues/app/mail", b"17").status, 201)
+        receipt = cluster.http("a", "POST", "/v1/take/app/mail").headers["Job-Receipt"]
+        allowed, forbidden = ({"op": "put", "key": key, "value": "1"} for key in ("app/k", "other"))
+        finish = {"op": "finish_job", "receipt": receipt}
+        for atomic, operations in (False, [allowed, forbidden]), (True, [forbidden, allowed]), (True, [allowed, finish, forbidden]):
+            body = json.dumps({"atomic": atomic, "operations": operations}).encode()
+            refused = cluster.http("a", "POST", "/v1/batch", body, credentials=shop)
+            self.assertEqual((refused.status, refused.json()["error"]["operation"]), (403, operations.index(forbidden)))
+        self.assertEqual(self.status_for(cluster, "a", shop), 404)
 
     def test_an_idempotency_key_belongs_to_its_user_on_every_path(self):
         cluster = self.cluster({"s1": ["b"]}, ["a"], secure=True)

@@ -189,7 +189,8 @@ class Access(StreamTest):
 
         self.succeeds(cluster.cli("user", "revoke", "shop", "--prefix=old/"))
         self.assertEqual(stream.call([GET, b"old/k"]).code, wire.FORBIDDEN)
-        self.assertEqual(stream.call([PUT, b"cart/k", b""], [PUT, b"old/k", b""]).error[:1], [wire.FORBIDDEN])  # type: ignore[index]
+        refused = stream.call([PUT, b"cart/k", b""], [PUT, b"old/k", b""], [PUT, b"old/l", b""])
+        self.assertEqual([result[0] for result in refused.results], [wire.ABORTED, wire.FORBIDDEN, wire.ABORTED])
         self.wait_for_line(cluster, "a", "user shop has no write grant")
         self.assertEqual(stream.call([GET, b"cart/k"]).code, wire.NOT_FOUND)
 

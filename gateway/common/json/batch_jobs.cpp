@@ -70,6 +70,14 @@ std::optional<std::vector<OperationResult>> BatchJobs::take_names(std::span<cons
   return std::nullopt;
 }
 
+std::size_t BatchJobs::index_of(std::size_t place) const {
+  const auto found = std::ranges::find_if(given_, [place](const Given& given) {
+    const std::size_t count = given.kind == Given::Kind::finish ? jobs::kFinishOperations : 1;
+    return place >= given.place && place < given.place + count;
+  });
+  return static_cast<std::size_t>(found - given_.begin());
+}
+
 OperationResult BatchJobs::result_of_finish(const Given& finish, std::span<const OperationResult> results) {
   const auto own = results.subspan(finish.place, jobs::kFinishOperations);
   const OperationResult* failure = jobs::failure_in(own);

@@ -38,6 +38,8 @@ class BatchJobs {
                                                          rpc::Request& batch);
 
   const std::vector<Given>& given() const { return given_; }
+  /// The index of the given operation that has become the request's operation at `place`.
+  std::size_t index_of(std::size_t place) const;
   std::string_view id_of(const Given& add) const { return jobs::id_of(adds_[add.add].job.name); }
   static OperationResult result_of_finish(const Given& finish, std::span<const OperationResult> results);
 

@@ -211,6 +211,12 @@ int http_status(Errc code) {
 
 std::string error_json(std::string_view code, std::string_view message) { return text(error(code, message)); }
 
+std::string error_json(const Error& failure, std::size_t operation) {
+  Json json = error(name_of(failure.code), failure.message);
+  json["error"]["operation"] = operation;
+  return text(json);
+}
+
 std::string with_error(std::string object, const Error& failure) {
   object.resize(object.rfind('}'));
   object.append(",").append(error_json(name_of(failure.code), failure.message), 1);

@@ -17,6 +17,8 @@ namespace dkv::http {
 int http_status(Errc code);
 /// {"error":{"code":…,"message":…}}
 std::string error_json(std::string_view code, std::string_view message);
+/// The same for a batch that is refused whole, with the index of the operation that is the reason.
+std::string error_json(const Error& failure, std::size_t operation);
 /// Adds that field to `object`, which is JSON with at least one field.
 std::string with_error(std::string object, const Error& failure);
 /// The error of a node that is not ready, with the members that are not, and why.

@@ -57,6 +57,10 @@ Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
   return audited(authorize(caller_, batch));
 }
 
+std::vector<OperationResult> AuthorizedBackend::refusal_of(const rpc::Request& batch) const {
+  return forbidden_results(caller_, batch.operations);
+}
+
 Result<void> AuthorizedBackend::admit_again(const Operation& operation) const {
   if (caller_ == nullptr) return {};
   const auto present = access_->refresh(caller_);

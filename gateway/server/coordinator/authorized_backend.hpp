@@ -28,6 +28,8 @@ class AuthorizedBackend {
   Result<void> admit(const Operation& operation, OnceId& once) const;
   /// The same for a batch. One forbidden operation refuses all of it.
   Result<void> admit(rpc::Request& batch) const;
+  /// Which operation admit() has refused. See forbidden_results().
+  std::vector<OperationResult> refusal_of(const rpc::Request& batch) const;
   /// For a waiting operation that was admitted earlier: with the caller's present rights.
   Result<void> admit_again(const Operation& operation) const;
   /// For a watch that the server will open. It must be admitted again when the users change.

@@ -155,12 +155,13 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
   const std::string_view reader = pages_.reader(request.fields);
   auto refusal = refusal_for(request, target);
   if (!refusal) {
-    auto batch = BatchRequest::read({options_, backend_for(request), answers_}, request, target, reader);
-    if (batch && is_sampling())
+    auto read = BatchRequest::read({options_, backend_for(request), answers_}, request, target, reader);
+    auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&read);
+    if (batch != nullptr && is_sampling())
       (*batch)->sample(std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
                                                         (*batch)->operations()));
-    if (batch) return std::move(*batch);
-    refusal = answer_to(batch.error());
+    if (batch != nullptr) return read;
+    refusal = std::get<Answer>(std::move(read));
   }
   let_read(reader, *refusal);
   return std::move(*refusal);

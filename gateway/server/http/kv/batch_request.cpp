@@ -49,17 +49,21 @@ bool is_refused_by_node(const OperationResult& result) {
 }
 }  // namespace
 
-Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
-                                                         const Target& target, std::string_view page_origin) {
+std::variant<std::unique_ptr<BatchRequest>, Answer> BatchRequest::read(const Context& context,
+                                                                       const Request& request,
+                                                                       const Target& target,
+                                                                       std::string_view page_origin) {
   auto batch = std::make_unique<BatchRequest>();
   const auto taken = request.method == "POST" ? batch->take_batch(request, target)
                                               : batch->take_prefix_wait(request, target);
-  if (!taken) return taken.error();
+  if (!taken) return answer_to(taken.error());
   const auto session = session_of(request.fields);
-  if (!session) return session.error();
-  if (const auto allowed = context.backend.admit(batch->request_); !allowed) return allowed.error();
+  if (!session) return answer_to(session.error());
+  if (const auto allowed = context.backend.admit(batch->request_); !allowed)
+    return batch->refusal_for(allowed.error(), context.backend);
   if (batch->naming_) {
-    if (const auto allowed = context.backend.admit(*batch->naming_); !allowed) return allowed.error();
+    if (const auto allowed = context.backend.admit(*batch->naming_); !allowed)
+      return answer_to(allowed.error());
   }
 
   batch->request_.session = batch->session_ = *session;
@@ -70,6 +74,18 @@ Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context,
   if (batch->has_writes_ && bytes > kSmallBytes)
     batch->answer_bytes_ = std::min(bytes, context.options.max_value_bytes);
   return batch;
+}
+
+/// Names the forbidden operation.
+[[gnu::noinline]] Answer BatchRequest::refusal_for(const Error& error,
+                                                   const AuthorizedBackend& backend) const {
+  Answer answer = answer_to(error);
+  if (error.code != Errc::forbidden || waiting_) return answer;
+  const auto results = backend.refusal_of(request_);
+  const auto found = std::ranges::find(results, Errc::forbidden, &OperationResult::code);
+  const auto place = static_cast<std::size_t>(found - results.begin());
+  answer.body = error_json(error, jobs_ ? jobs_->index_of(place) : place);
+  return answer;
 }
 
 [[gnu::noinline]] std::unique_ptr<BatchRequest> BatchRequest::of_stream(const rpc::Request& request,

@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <variant>
 
 #include "actors/flow/price.hpp"
 #include "gateway/server/http/context.hpp"
@@ -24,9 +25,11 @@ class BatchJobs;
 /// none.
 class BatchRequest {
  public:
-  /// Parses and authorizes. Errors: bad_request; those of AuthorizedBackend.
-  static Result<std::unique_ptr<BatchRequest>> read(const Context& context, const Request& request,
-                                                    const Target& target, std::string_view page_origin);
+  /// Parses and authorizes, or returns the refusal.
+  static std::variant<std::unique_ptr<BatchRequest>, Answer> read(const Context& context,
+                                                                  const Request& request,
+                                                                  const Target& target,
+                                                                  std::string_view page_origin);
   /// Copies a stream's call, which has been authorized. It reserves nothing, so it may read only kSmallBytes.
   /// It needs no start(), and its reply no finish(). `fixed_order`: see CallOptions.
   static std::unique_ptr<BatchRequest> of_stream(const rpc::Request& request, bool fixed_order);
@@ -86,6 +89,7 @@ class BatchRequest {
   bool take_names(rpc::Reply& reply);
   /// About what the parsed operations take. The body has its own reservation.
   std::size_t memory_bytes() const { return price_of(request_.operations.size(), 0).running; }
+  Answer refusal_for(const Error& error, const AuthorizedBackend& backend) const;
   Answer answer_for(rpc::Reply reply);
   Answer listing_for(const OperationResult& result) const;
 

@@ -182,7 +182,11 @@ Result<void> CallStreams::start_call(CallStream& stream, const Caller& caller, s
 
   if (spare_calls_.empty()) spare_calls_.push_back(std::make_unique<StreamCall>());
   const AuthorizedBackend backend(backend_, shared_.access, caller, stream.address());
-  if (auto prepared = spare_calls_.back()->prepare(given_, backend); !prepared) return prepared;
+  if (auto prepared = spare_calls_.back()->prepare(given_, backend); !prepared) {
+    if (prepared.error().code != Errc::forbidden || request.operations.size() == 1) return prepared;
+    stream.writer().add(spare_calls_.back()->refusal_of(request, backend));
+    return {};
+  }
   StreamCall& call = stream.add_call(std::move(spare_calls_.back()));
   spare_calls_.pop_back();
   if (sampler_ != nullptr && sampler_->is_on())

@@ -91,6 +91,13 @@ Result<void> StreamCall::prepare(stream::Call& given, const AuthorizedBackend& b
   return {};
 }
 
+[[gnu::noinline]] rpc::Reply StreamCall::refusal_of(const rpc::Request& batch,
+                                                    const AuthorizedBackend& backend) const {
+  auto results = backend.refusal_of(batch);
+  part_types(results, typed_);
+  return {id_, std::move(results)};
+}
+
 /// A value that the client's own limit has omitted does not count.
 bool StreamCall::has_too_large_values(const std::vector<OperationResult>& results) const {
   if (exchange.has_writes()) return false;

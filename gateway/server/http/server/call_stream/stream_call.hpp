@@ -19,6 +19,8 @@ class StreamCall {
   /// Checks and authorizes a call, and copies it. It changes `given`.
   /// Errors: bad_request; those of AuthorizedBackend.
   Result<void> prepare(stream::Call& given, const AuthorizedBackend& backend);
+  /// The reply to a batch that prepare() has refused as forbidden. It shows which operation is the reason.
+  rpc::Reply refusal_of(const rpc::Request& batch, const AuthorizedBackend& backend) const;
   /// For `top`. Requires the operations that prepare() has left in its argument.
   void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }
   /// Turns the exchange's reply into the client's. Requires Exchange::has_reply().

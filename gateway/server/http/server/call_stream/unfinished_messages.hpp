@@ -1,7 +1,7 @@
 // The memory and the deadlines of one event loop's large messages that have arrived only in part.
 //
-// Such a message has as much time as an HTTP body. It cannot wait for its share of the budget, because cancels
-// may follow it. So the oldest give way, which are those that have stalled.
+// Such a message has as much time as an HTTP body. It cannot wait for its share of the budget, because
+// cancels may follow it. So the oldest give way, which are those that have stalled.
 #pragma once
 
 #include <cstdint>
