@@ -39,9 +39,11 @@ def unpack_release() -> pathlib.Path:
 def setUpModule() -> None:
     global checkout, unchanged
     checkout, unchanged = unpack_release(), unpack_release()
+    subprocess.run([ROOT / "gateway/typescript/install-libraries"], check=True)
+    os.environ["PATH"] = f"{ROOT}/gateway/typescript/node_modules/.bin:{os.environ['PATH']}"  # where the release looks for tsc
     for library in LIBRARIES:
         shutil.rmtree(checkout / library)
-        shutil.copytree(ROOT / library, checkout / library, ignore=shutil.ignore_patterns("*_test.go"))
+        shutil.copytree(ROOT / library, checkout / library, symlinks=True, ignore=shutil.ignore_patterns("*_test.go"))
     for test in unchanged.glob("gateway/go/*_test.go"):
         if test.name not in OF_SHARED_BATCHES:
             shutil.copy(test, checkout / "gateway/go")

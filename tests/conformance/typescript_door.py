@@ -1,4 +1,4 @@
-"""The TypeScript client as a door. It needs Node and tsc, and npm for its libraries."""
+"""The TypeScript client as a door. It needs Node, and npm for its compiler and libraries."""
 
 import fcntl
 import functools
@@ -11,9 +11,10 @@ from collections.abc import Callable
 from http_driver import HttpDriver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROJECT = ROOT / "gateway/typescript"  # its compiler also serves the releases
 MODULES = {"ts": "dist/index.js", "ts-node": "dist/node/index.js"}  # of `distrikv/fetch` and `distrikv/node`, by the name in reports
 # A note for the report if the door cannot run here, else None.
-ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "tsc", "npm") if not shutil.which(tool)), None)
+ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "npm") if not shutil.which(tool)), None)
 
 
 @functools.cache
@@ -24,11 +25,11 @@ def compiled(checkout: pathlib.Path = ROOT) -> pathlib.Path:
     manifest = package / "package.json"
     with open(package / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not manifest.exists() or any(path.stat().st_mtime >= manifest.stat().st_mtime for path in sources.rglob("*")):
-            done = subprocess.run(["tsc", "--project", sources], stdout=subprocess.PIPE, text=True, check=False)
+        inputs = [sources, *sources.iterdir(), *sources.glob("src/**/*")]
+        if not manifest.exists() or any(path.stat().st_mtime >= manifest.stat().st_mtime for path in inputs):
+            subprocess.run([PROJECT / "install-libraries", package], check=True)
+            done = subprocess.run([PROJECT / "node_modules/.bin/tsc", "--project", sources], stdout=subprocess.PIPE, text=True, check=False)
             assert done.returncode in (0, 2), done.stdout  # 2: it has findings, which are the linter's business
-            if (sources / "install-libraries").exists():  # 0.9.0 has none
-                subprocess.run([sources / "install-libraries", package], check=True)
             shutil.copy(sources / "package.json", manifest)
     return package
 

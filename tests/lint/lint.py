@@ -18,6 +18,7 @@ import sys
 from clang_tidy import ROOT, ClangTidy
 
 OLDER = pathlib.Path(__file__).with_name("older-files.txt")
+TYPESCRIPT = "gateway/typescript"
 SKIPPED = 77
 SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell"}
 
@@ -38,7 +39,7 @@ def sources(wanted: str) -> list[str]:
                            for path in gone))
     found = []
     for folder, folders, files in os.walk(ROOT):
-        folders[:] = [name for name in folders if name != "build" and (name == ".ci" or not name.startswith("."))]
+        folders[:] = [name for name in folders if name not in ("build", "node_modules") and (name == ".ci" or not name.startswith("."))]
         found += [path for name in files if (path := pathlib.Path(folder, name)).is_file() and language(path) == wanted]
     return sorted({str(path.relative_to(ROOT)) for path in found} - older)
 
@@ -75,8 +76,10 @@ def parse_options() -> argparse.Namespace:
 def lint(options: argparse.Namespace) -> bool:
     changed = changed_since(options.changed) if options.changed else None
     if options.linter == "javascript":  # tsc checks whole projects
-        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/server/ui", "gateway/typescript")
-                    if changed is None or any(file.startswith(f"{project}/") for file in changed)])
+        projects = [project for project in ("gateway/server/ui", TYPESCRIPT)
+                    if changed is None or any(file.startswith(f"{project}/") for file in changed)]
+        return not projects or passes(f"{TYPESCRIPT}/install-libraries") and all([
+            passes(f"{TYPESCRIPT}/node_modules/.bin/tsc", "--noEmit", "--project", project) for project in projects])
     new_files = sources("cpp" if options.linter == "format" else options.linter)
     files = [file for file in new_files if changed is None or file in changed]
     print(f"{len(files)} new files", flush=True)

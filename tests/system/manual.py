@@ -67,4 +67,5 @@ class Page:
 
 
 def source_files(pattern: str) -> list[pathlib.Path]:
-    return [*ROOT.glob(pattern), *(path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob(pattern))]
+    below = (path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob(pattern))
+    return [*ROOT.glob(pattern), *(path for path in below if "node_modules" not in path.parts)]

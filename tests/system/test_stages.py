@@ -43,6 +43,8 @@ class Stages(CheckoutTest):
         self.shared_release.rmdir()
         self.assertEqual(outcome(), (False, []))
         self.assertEqual(outcome("--ci"), (True, []))
+        (self.checkout / "gateway/typescript").mkdir(parents=True)
+        (self.checkout / "gateway/typescript/install-libraries").symlink_to("/bin/true")
         self.stand_in("cmake", "mkdir -p build/release/bin gateway/python/distrikv scripts ../npm\n"
                                "touch build/release/bin/distrikv{,d} ../npm/client.tgz; ln -sf /bin/true scripts/package")
         self.assertEqual(outcome("--ci"), (False, [RELEASES[-1]]))

@@ -44,7 +44,7 @@ await Promise.all(links.map((link) => link.split("=")).map(async ([call, nodes])
 """
 
 
-@unittest.skipIf(typescript_door.ABSENCE, "it needs Node and tsc")
+@unittest.skipIf(typescript_door.ABSENCE, "it needs Node and npm")
 class TypeScriptSlowLink(SystemTest):
     # The value takes longer than the timeout.
     VALUE_BYTES, MBIT_PER_S, TIMEOUT_MS = 3 << 19, 1, 10_000

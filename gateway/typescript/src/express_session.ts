@@ -1,5 +1,5 @@
 // The entry point `distrikv/express-session`. No other file imports express-session, so other users need not install it.
-import { type SessionData, Store } from "express-session";
+import { type Session, type SessionData, Store } from "express-session";
 import type { Client } from "./client.js";
 import type { Entry } from "./entry.js";
 import type { DistriKVError } from "./errors.js";
@@ -64,7 +64,7 @@ export class SessionStore extends Store {
   }
 
   /** @internal express-session copies the result of get() into the object that it later saves. */
-  override createSession(request: unknown, loaded: SessionData): SessionData {
+  override createSession(request: Parameters<Store["createSession"]>[0], loaded: SessionData): Session & SessionData {
     const session = super.createSession(request, loaded);
     const id = this.#storedAs.get(loaded);
     return id === undefined ? session : this.#remember(id, session);
@@ -84,7 +84,7 @@ export class SessionStore extends Store {
   }
 
   /** Changes only the expiry. A session that has expired or was destroyed stays missing. */
-  touch(id: string, session: SessionData, callback?: Callback): void {
+  override touch(id: string, session: SessionData, callback?: Callback): void {
     report(callback, async () => {
       if (!this.#disableTouch) await this.#write(id, session, (key, ttlMs) => this.#client.touch(key, { ttlMs }));
     });
@@ -95,7 +95,7 @@ export class SessionStore extends Store {
   }
 
   /** Every session, each with its `id`. */
-  all(callback: Callback<(SessionData & { id: string })[]>): void {
+  override all(callback: Callback<(SessionData & { id: string })[]>): void {
     report(callback, async () => {
       const sessions = [];
       for await (const entry of this.#client.scan(this.#prefix)) {
@@ -106,11 +106,11 @@ export class SessionStore extends Store {
     });
   }
 
-  length(callback: Callback<number>): void {
+  override length(callback: Callback<number>): void {
     report(callback, () => this.#client.count(this.#prefix));
   }
 
-  clear(callback?: Callback): void {
+  override clear(callback?: Callback): void {
     report(callback, async () => { await this.#client.deleteAll(this.#prefix); });
   }
 

@@ -50,7 +50,7 @@ class Package(SystemTest):
         # One command: it follows the lock file, and adds the tarball.
         cls.output("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *cls.folder.glob("*.tgz"))
         # The linter takes as long as the other tests together, so it runs beside them.
-        shutil.copytree(ROOT / "gateway/typescript", cls.folder / "sources")
+        shutil.copytree(ROOT / "gateway/typescript", cls.folder / "sources", symlinks=True)
         cls.lint = cls.enterClassContext(ThreadPoolExecutor()).submit(cls.output, "eslint", "--max-warnings=0", "sources/src")
         # For all tests that kill no node. They use different keys.
         cls.shared = Cluster(pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory())), RING, ("a", "b", "c"))

@@ -1,5 +1,6 @@
 // A host name may have the addresses of several nodes. New connections try those last at which a request has got no answer.
-import type { Agent, LookupFunction, Socket } from "node:http";
+import type { Agent } from "node:http";
+import type { LookupFunction, Socket } from "node:net";
 import { getBuiltinModule } from "node:process";
 
 /** Of a cluster. A client that has seen more remembers some that are gone. */
@@ -40,7 +41,7 @@ export function noteUnanswered(socket: Socket | null | undefined): void {
 /** Closes the idle connections that lead where `silent` does, because a retry would take one of those. */
 export function closeIdleLike(silent: Socket | null, hostname: string, agent: Agent): void {
   if (!silent || !sharedNames.has(hostname)) return;
-  for (const idle of Object.values(agent.freeSockets ?? {}).flat()) {
+  for (const idle of Object.values(agent.freeSockets ?? {}).flatMap((sockets) => sockets ?? [])) {
     if (idle.remoteAddress === silent.remoteAddress && idle.remotePort === silent.remotePort) idle.destroy();
   }
 }

@@ -1,6 +1,7 @@
 // Requests through node:http, which takes a fraction of the CPU time of fetch.
 import * as http from "node:http";
 import * as https from "node:https";
+import type { LookupFunction, Socket } from "node:net";
 import type { Incoming, Transfer, Transport } from "../transport.js";
 import { closeIdleLike, lookup, MOST_NODES, noteUnanswered } from "./addresses.js";
 
@@ -19,11 +20,11 @@ export function agentFor(isSecure: boolean, given: http.Agent | undefined): http
 }
 
 /** An agent with its own createConnection() may add a lookup unless there is one, as cacheable-lookup does. */
-export function lookupFor({ createConnection }: http.Agent): { lookup?: http.LookupFunction } {
+export function lookupFor({ createConnection }: http.Agent): { lookup?: LookupFunction } {
   return createConnection === httpAgent.createConnection || createConnection === httpsAgent.createConnection ? { lookup } : {};
 }
 
-export function resetIfPossible(socket: http.Socket | null | undefined): void {
+export function resetIfPossible(socket: Socket | null | undefined): void {
   try {
     if (socket?.readyState === "open") socket.resetAndDestroy();
   } catch { /* Node cannot reset a TLS connection */ }
@@ -65,7 +66,7 @@ class HttpTransfer implements Transfer {
 
   #receive(message: http.IncomingMessage): Incoming {
     this.#hasHeaders = true;
-    message.on("data", (piece) => {
+    message.on("data", (piece: Uint8Array) => {
       if (this.#pieces.push(piece) >= MOST_UNREAD_PIECES) message.pause();
       this.#wakeReader?.();
     });
@@ -75,8 +76,8 @@ class HttpTransfer implements Transfer {
     });
     message.on("error", (error) => { this.abort(error); });
     return {
-      status: message.statusCode,
-      header: (name) => message.headers[name.toLowerCase()],
+      status: message.statusCode ?? 0,
+      header: (name) => message.headers[name.toLowerCase()]?.toString(),
       takeRest: () => (this.#isComplete ? this.#pieces.splice(0) : undefined),
       read: () => this.#read(message),
     };

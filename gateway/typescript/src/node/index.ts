@@ -1,5 +1,6 @@
 // The entry point `distrikv/node`, which is also `distrikv` in Node: the names of `distrikv/fetch`, with a client that needs less CPU time.
 import { createHash } from "node:crypto";
+import type { Agent } from "node:http";
 import { Client as FetchClient } from "../client.js";
 import type { ClientOptions as FetchClientOptions } from "../nodes.js";
 import { checkedOptions } from "../options.js";
@@ -24,7 +25,7 @@ function sha256(...pieces: Uint8Array[]): string {
 /** Uses node:http, and a stream for small calls. With a `fetch` it uses neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
   constructor(options: ClientOptions) {
-    const { agent, stream, ...common } = checkedOptions("client", options, ["agent", "stream"]);
+    const { agent, stream, ...common } = checkedOptions("client", options as ClientOptions & { agent?: Agent }, ["agent", "stream"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
     // Bun replaces ws by a WebSocket that does not show its socket, and so keeps the process alive.
     const streams = stream === false || "Bun" in globalThis ? undefined : streamsOf(agent);

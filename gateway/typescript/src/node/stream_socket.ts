@@ -1,5 +1,6 @@
 // The WebSocket of a stream. Only this file knows the library ws.
-import type { Agent, ClientRequest, Socket } from "node:http";
+import type { Agent, ClientRequest } from "node:http";
+import type { Socket } from "node:net";
 import { WebSocket } from "ws";
 import type { Outgoing } from "../transport.js";
 import { closeIdleLike, noteUnanswered } from "./addresses.js";
@@ -31,11 +32,11 @@ export class StreamSocket {
     this.#webSocket = new WebSocket(`${node}/v1/stream`, options)
       .on("upgrade", ({ socket }) => { this.#socket = socket; })
       .on("unexpected-response", (_, { statusCode }) => {
-        end.status = statusCode;
+        end.status = statusCode ?? 0;
         this.close();
       })
       .on("open", () => { events.onOpen(); })
-      .on("message", (message) => { events.onMessage(message); })
+      .on("message", (message) => { events.onMessage(message as Buffer); })
       .on("pong", () => { events.onHeard(); })
       .on("error", (error) => {
         end.error ??= error;
