@@ -48,6 +48,7 @@ class Relay:
         self.upgrades = 0  # requests for a stream
         self.stream_calls = 0
         self.strips_upgrades = False  # the node then refuses new streams
+        self.interim_response = b""  # precedes each HTTP response
         self.inspect: Callable[[bytes], Loss | None] = lambda _: None  # sees each message, without a stream's framing
         self.reply_delay_s: Callable[[bytes], float] = lambda _: 0  # likewise
         self._open: set[Connection] = set()
@@ -106,5 +107,5 @@ class Relay:
                 elif data.startswith(ACCEPTANCE):
                     connection.stream = StreamTap()
                     connection.stream.note_replies(data.partition(b"\r\n\r\n")[2])
-                connection.client.write(data)
+                connection.client.write(self.interim_response + data if data.startswith(b"HTTP/1.1 ") else data)
                 await connection.client.drain()

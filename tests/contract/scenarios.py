@@ -51,7 +51,7 @@ class ScenarioTest(ContractTest):
         """Returns the token. The grants must allow reading public/."""
         file = self.nodes.folder / f"{name}.json"
         self.succeeds(self.nodes.cli("user", "add", name, *grants, f"--out={file}"))
-        for node in NODES:
+        for node in self.nodes.hosts:
             eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
         return json.loads(file.read_text())["token"]
 
