@@ -1,11 +1,13 @@
 // The requests of one call that are still open. One that was silent stays open beside its retry, so that a late answer counts.
 import { hasRequestLimit } from "./request_limit.js";
 import type { Stopwatch } from "./time.js";
+import type { Trace } from "./trace.js";
 import type { Incoming, Route, Transfer } from "./transport.js";
 
 export interface Attempt {
   readonly node: string;
-  readonly url: string;
+  /** The path, which may have a key or a receipt. */
+  readonly path: string;
   readonly sent: Stopwatch;
   readonly transfer: Transfer;
 }
@@ -31,6 +33,8 @@ export class Attempts {
   #overdue: Attempt[] = [];
   /** Set while firstAnswer() waits. */
   #interrupt: ((reason: unknown) => void) | undefined;
+
+  constructor(readonly trace: Trace | undefined) {}
 
   /** The overdue attempt that hasLateAnswer() has found, unless it has been read. It saves the next request. */
   get answered(): Attempt | undefined {

@@ -1,13 +1,15 @@
 // Runs operations. They go on the stream or to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
 import { keyPath, toBinary, toBytes } from "./bytes.js";
 import { Call, type Effect, inDoubt, isOutcome, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
-import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
+import { DistriKVError, errorOf, Forbidden, InternalError, isTransient, UnknownOutcome } from "./errors.js";
 import type { HeadStart } from "./head_start.js";
 import { checkedTimeout, type HttpRequest, type Nodes, type Reply } from "./nodes.js";
+import { subjectOf } from "./observer.js";
 import { type Fields, isWrite, type Operation, operationJson, type ResultJson } from "./operations.js";
 import { survivesPath } from "./path_check.js";
 import { randomKey } from "./random.js";
 import type { Batch } from "./streams.js";
+import type { CallName } from "./trace.js";
 import { fromEtag } from "./versions.js";
 
 export type BatchOptions = ReadOptions & WriteOptions;
@@ -44,9 +46,11 @@ export function batchRequest(nodes: Nodes, batch: Batch): HttpRequest {
 }
 
 /** A session must see each reply, and an urgent call must not queue behind others on a stream. */
-function headStartOf(nodes: Nodes, batch: Batch, { signal, timeoutMs, session, isUrgent }: BatchOptions): HeadStart | undefined {
+function headStartOf(nodes: Nodes, batch: Batch, { signal, timeoutMs, session, isUrgent, trace }: BatchOptions): HeadStart | undefined {
   if (session !== undefined || isUrgent === true || signal?.aborted) return undefined;
-  return nodes.headStart(batch, checkedTimeout(timeoutMs ?? nodes.timeoutMs));
+  const headStart = nodes.headStart(batch, checkedTimeout(timeoutMs ?? nodes.timeoutMs));
+  if (headStart) trace?.noteAttempt(headStart.node);
+  return headStart;
 }
 
 function valuesOf(operations: readonly Operation[], results: ResultJson[]): unknown[] {
@@ -63,8 +67,10 @@ export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: str
 
 export function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {
   const { results } = reply.json() as { results?: ResultJson[] };
-  if (results?.length !== operations.length) throw reply.error();
-  return results;
+  if (results?.length === operations.length) return results;
+  const error = reply.error();
+  if (error instanceof Forbidden) error.operation = operations.length === 1 ? 0 : reply.json().error?.operation;
+  throw error;
 }
 
 export function failureOf({ error, status, etag }: ResultJson): DistriKVError | undefined {
@@ -149,18 +155,34 @@ export async function execute(nodes: Nodes, [...operations]: readonly Operation[
   return prompt ? valuesOf(operations, prompt).map((value) => ({ ok: true, value })) : executeWithRetries(nodes, batch, options, headStart);
 }
 
-export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
+/** With `isWholeCall` it names its errors, which spares the most frequent calls the cost of Observer.run(). */
+export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions, isWholeCall = false): Promise<T> {
   const { fields } = operation;
   const batch = batchOf(nodes, [operation], false, options);
   const path = (fields.value?.length ?? 0) > LARGE_VALUE && fields.if_value === undefined ? keyPath(fields.key ?? "") : undefined;
-  if (path !== undefined && await survivesPath(nodes, fields.key ?? "", options)) {
-    return new Call(nodes, effectOf(batch), options).run(putRequest(nodes, path, fields, batch.idempotencyKey),
-      (reply) => operation.read({ status: reply.expect(200, 201).response.status, etag: reply.header("ETag") }));
+  try {
+    if (path !== undefined && await survivesPath(nodes, fields.key ?? "", options)) {
+      return await new Call(nodes, effectOf(batch), options).run(putRequest(nodes, path, fields, batch.idempotencyKey),
+        (reply) => operation.read({ status: reply.expect(200, 201).response.status, etag: reply.header("ETag") }));
+    }
+    const headStart = headStartOf(nodes, batch, options);
+    const prompt = headStart && await headStart.results(options.signal);
+    if (prompt) return operation.read(prompt[0] as ResultJson);
+    const [outcome] = (await executeWithRetries(nodes, batch, options, headStart)) as [Outcome<T>];
+    if (outcome.ok) return outcome.value;
+    outcome.error.operation = undefined; // the caller has sent no batch
+    throw outcome.error;
+  } catch (error) {
+    throw isWholeCall ? nodes.observer.named(error, subjectOf(operation), options.signal) : error;
   }
-  const headStart = headStartOf(nodes, batch, options);
-  const prompt = headStart && await headStart.results(options.signal);
-  if (prompt) return operation.read(prompt[0] as ResultJson);
-  const [outcome] = (await executeWithRetries(nodes, batch, options, headStart)) as [Outcome<T>];
-  if (!outcome.ok) throw outcome.error;
-  return outcome.value;
+}
+
+function observeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
+  const { op: name, key } = operation.fields;
+  return nodes.observer.run({ name: name as CallName, key }, options, (traced) => executeOne(nodes, operation, traced));
+}
+
+/** An application's call of one operation. */
+export function callOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
+  return nodes.observer.isActive ? observeOne(nodes, operation, options) : executeOne(nodes, operation, options, true);
 }

@@ -1,12 +1,14 @@
 // One call: its attempts, its timeout, and whether its write may have happened.
 import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
-import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unavailable,
-  UnknownOutcome } from "./errors.js";
+import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unauthenticated,
+  Unavailable, UnknownOutcome } from "./errors.js";
 import type { HeadStart } from "./head_start.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
+import { Refusals } from "./refusals.js";
 import { NotCarried } from "./streams.js";
 import { Backoff, durationText, Stopwatch } from "./time.js";
+import type { Trace } from "./trace.js";
 import type { Route } from "./transport.js";
 import type { Turn, Turns } from "./turns.js";
 import type { Session } from "./versions.js";
@@ -27,6 +29,8 @@ export interface CallOptions extends Abortable {
   isUrgent?: boolean | undefined;
   /** @internal Gets the error of each attempt that fails. */
   onFailure?: ((error: DistriKVError) => void) | undefined;
+  /** @internal Only while the client's calls are observed. */
+  trace?: Trace | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
@@ -85,14 +89,17 @@ export class Call {
   isInDoubt = false;
   /** Whether the reply that ended it was a failure that a retry could have changed. */
   isRefused = false;
-  readonly #open = new Attempts();
+  readonly #open: Attempts;
   #turn: Turn | undefined;
   /** Until the call has taken it over. */
   #headStart: HeadStart | undefined;
   #mayHaveWritten = false;
+  #refusedLogins: Refusals | undefined;
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
-    private readonly wait?: Wait) {}
+    private readonly wait?: Wait) {
+    this.#open = new Attempts(options.trace);
+  }
 
   /** Of the latest attempt. */
   get route(): Route | undefined {
@@ -180,6 +187,7 @@ export class Call {
     for (let attempt = began; ; attempt = new Stopwatch()) {
       try {
         const reply = await this.#send(request, patienceMs, leftMs(), this.wait ? began.elapsedMs : 0);
+        if (reply.response.status === 401) this.#throwIfLoginRefused(reply);
         session?.merge(reply.header("X-Session") ?? "new");
         const result = read(reply);
         // A node that is cut off from the cluster answers probes, so only another node's success shows its fault.
@@ -197,13 +205,28 @@ export class Call {
         if (!(error instanceof DistriKVError)) throw error;
         this.options.onFailure?.(withoutEffect(error));
         this.isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
-        if (!isTransient(error) || retryMs === 0 || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);
+        const mayRetry = isTransient(error) || this.#logsInAgain(error);
+        if (mayRetry && node) this.options.trace?.noteFailure(node, error);
+        if (!mayRetry || retryMs === 0 || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);
         if (attempt.elapsedMs >= 0.9 * patienceMs) patienceMs = Math.min(2 * patienceMs, timeoutMs);
         const hasTurn = !makesWay || await turns.joinRetries(turn, timeoutMs, signal);
         await backoff.pause(signal);
         if (!hasTurn || !hasTime()) throw this.#final(error);
       }
     }
+  }
+
+  #throwIfLoginRefused({ attempt: { node } }: Reply): void {
+    const { login } = this.nodes;
+    if (login) throw login.refusal(`${node} refused the token in ${login.path}: it is wrong, expired or revoked`);
+  }
+
+  /** A node may not know a new user yet, and a credentials file may be replaced a moment after its token. */
+  #logsInAgain(error: DistriKVError): boolean {
+    const { login } = this.nodes;
+    if (!login || !(error instanceof Unauthenticated)) return false;
+    login.reread();
+    return !(this.#refusedLogins ??= new Refusals()).isDefinite(error);
   }
 
   #send(request: HttpRequest, patienceMs: number, leftMs: number, elapsedMs: number): Promise<Reply> {

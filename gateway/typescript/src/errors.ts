@@ -5,8 +5,10 @@ export class DistriKVError extends Error {
   override readonly name: string = this.constructor.name;
   /** As in the HTTP API. Unlike `name`, it survives a minifier. */
   readonly code: string = "internal";
-  /** The index of the operation that failed an atomic batch, if one did. */
+  /** The index of the operation that failed a whole batch, if one did. */
   operation: number | undefined;
+  /** Of the call or of that operation: the key, the prefix or the queue's name. Empty if it has none. */
+  key: string | undefined;
 }
 
 /** The request is invalid, and will never succeed as it is. */
@@ -29,6 +31,8 @@ export class Corrupt extends DistriKVError { override readonly code = "corrupt";
 export class InternalError extends DistriKVError { override readonly code = "internal"; }
 /** The value or the sum is not a signed 64-bit integer. Nothing was written. */
 export class NotACounter extends DistriKVError { override readonly code = "not_a_counter"; }
+/** getJson() has read a value that is not JSON. */
+export class InvalidJson extends DistriKVError { override readonly code = "invalid_json"; }
 /** A transaction's reads kept changing until its timeout. Nothing was written. */
 export class Conflict extends DistriKVError { override readonly code = "aborted"; }
 /** Another write has used this idempotency key. Nothing was written. */
@@ -82,6 +86,20 @@ export function errorOf(status: number, json: ErrorJson, version?: Version): Dis
   const error = new (BY_CODE[json.code] ?? BY_STATUS[status] ?? (status >= 500 ? UnknownOutcome : BadRequest))(json.message);
   if (error instanceof ConditionFailed) error.version = version;
   return error;
+}
+
+const MOST_SHOWN_CHARACTERS = 100;
+
+function quoted(key: string): string {
+  const text = JSON.stringify(key.length > MOST_SHOWN_CHARACTERS ? `${key.slice(0, MOST_SHOWN_CHARACTERS).toWellFormed()}...` : key);
+  return text.replace(/[\p{Cc}\u2028\u2029]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** A copy whose text begins with the operation and the key, and whose stack leads to the caller. Other calls may share the original. */
+export function namedError<E extends DistriKVError>(error: E, operation: string, key: string): E {
+  const text = `${operation}${key && ` ${quoted(key)}`}: ${error.message}`;
+  const copy = new (error.constructor as new (text: string, options?: ErrorOptions) => E)(text, "cause" in error ? { cause: error.cause } : {});
+  return Object.assign(copy, error, { key });
 }
 
 /** Whether another attempt may succeed. */

@@ -3,6 +3,7 @@ import { type Session, type SessionData, Store } from "express-session";
 import type { Client } from "./client.js";
 import type { Entry } from "./entry.js";
 import type { DistriKVError } from "./errors.js";
+import { JSON_TYPE, parsedJson } from "./json.js";
 import { ifExists } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { checkedMs } from "./time.js";
@@ -30,7 +31,7 @@ function report<T>(callback: Callback<T> | undefined, work: () => Promise<T>): v
 
 /** A touch changes only the key's TTL. With the expiry that is stored in the cookie, a later save would end the session too early. */
 function sessionOf({ value, ttlMs }: Entry): SessionData {
-  const session = JSON.parse(value) as SessionData;
+  const session = parsedJson(value) as SessionData;
   const { cookie } = session as Partial<SessionData>;
   if (cookie?.expires && ttlMs !== undefined) cookie.expires = new Date(Date.now() + ttlMs);
   return session;
@@ -50,6 +51,7 @@ export class SessionStore extends Store {
     if (!(client as Partial<Client> | undefined)?.getEntry) throw new TypeError("the first argument of SessionStore must be a Client");
     const { prefix = DEFAULT_PREFIX, ttlMs = DEFAULT_TTL_MS, disableTouch = false } = checkedOptions("sessionStore", options);
     if (typeof prefix !== "string" || prefix === "") throw new TypeError('the prefix must be a string that is not empty, such as "sessions/"');
+    (client as Partial<Client>).hideKeys?.(prefix); // a session's id is a secret. A test's own client may lack the method
     this.#client = client;
     this.#prefix = prefix;
     this.#ttlMs = checkedMs("ttlMs", ttlMs, 1);
@@ -73,7 +75,7 @@ export class SessionStore extends Store {
   /** A session that has expired or was destroyed since it was loaded stays missing. That is no error: the save could have come first. */
   set(id: string, session: SessionData, callback?: Callback): void {
     report(callback, async () => {
-      const options = { contentType: "application/json", condition: this.#storedAs.get(session) === id ? ifExists() : undefined };
+      const options = { contentType: JSON_TYPE, condition: this.#storedAs.get(session) === id ? ifExists() : undefined };
       try {
         await this.#write(id, session, (key, ttlMs) => this.#client.put(key, JSON.stringify(session), { ...options, ttlMs }));
       } catch (error) {

@@ -12,8 +12,8 @@ export class HeadStart implements Attempt {
   /** `onSuccess` ends the call. */
   constructor(readonly node: string, readonly route: Route, readonly transfer: StreamTransfer, private readonly onSuccess: () => void) {}
 
-  get url(): string {
-    return `${this.node}/v1/stream`;
+  get path(): string {
+    return "/v1/stream";
   }
 
   /** The results of a prompt success. Otherwise undefined, and the caller must pass this to Call.run(). */

@@ -5,8 +5,9 @@ export type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.j
 export { Client } from "./client.js";
 export { Entry, Group, type Listing } from "./entry.js";
 export {
-  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, HandlerStuck, InternalError, IoError, JobLost, LeaseEnded,
-  LockLost, LockTimeout, NotACounter, Overloaded, PermanentError, Reused, TimeLimitExceeded, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
+  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, HandlerStuck, InternalError, InvalidJson, IoError, JobLost,
+  LeaseEnded, LockLost, LockTimeout, NotACounter, Overloaded, PermanentError, Reused, TimeLimitExceeded, TooLarge, Unauthenticated, Unavailable,
+  UnknownOutcome,
 } from "./errors.js";
 export type { Job, StoredJob } from "./jobs/job.js";
 export type { TakeOptions, WorkOptions } from "./jobs/job_options.js";
@@ -21,6 +22,7 @@ export {
   type Operation, type PutOptions, type PutResult, type TouchOptions,
 } from "./operations.js";
 export type { DeleteAllOptions, Range, ScanOptions } from "./scan.js";
+export type { CallInfo, CallName } from "./trace.js";
 export type { Pair, Transaction } from "./transaction.js";
 export { compareVersions, Session, type Version } from "./versions.js";
 export type { WaitOptions } from "./wait.js";

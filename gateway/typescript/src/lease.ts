@@ -67,7 +67,11 @@ export class Lease {
 
   /** Ends the lease, and so deletes its keys. The renewals stop even if this throws. */
   async revoke(options: CallOptions = {}): Promise<void> {
-    checkedOptions("call", options);
+    await this.#nodes.observer.run({ name: "lease" }, checkedOptions("call", options), (traced) => this.end(traced));
+  }
+
+  /** @internal As revoke(), within another call. */
+  async end(options: CallOptions): Promise<void> {
     this.stop();
     const call = new Call(this.#nodes, "harmless", { ...options, isUrgent: true });
     await call.run({ method: "DELETE", path: this.#path, homeSlot: parseInt(this.id) }, (reply) => reply.expect(204, 410));
@@ -101,8 +105,8 @@ export class Lease {
       if (signal.aborted) return;
       let failure: unknown;
       try {
-        const call = new Call(this.#nodes, "harmless", { signal, timeoutMs, isUrgent: true });
-        const sent = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).attempt.sent);
+        const sent = await this.#nodes.observer.run({ name: "lease" }, { signal, timeoutMs, isUrgent: true }, (traced) =>
+          new Call(this.#nodes, "harmless", traced).run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).attempt.sent));
         if (!this.alive()) this.#endTrust();
         this.#renewed = sent;
       } catch (error) {

@@ -1,5 +1,5 @@
 // A lock: a key that is attached to a lease of its own. Its first version is the fencing token.
-import { batchOf, batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
+import { batchOf, batchRequest, callOne, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions } from "./call.js";
 import type { Entry } from "./entry.js";
@@ -87,7 +87,7 @@ async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation
     try {
       return await withAnySignal([options.signal], (signal, stop) => {
         // Harmless, because the caller revokes the lease after any failure.
-        const call = new Call(nodes, "harmless", { signal, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
+        const call = new Call(nodes, "harmless", { signal, trace: options.trace, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
         return Promise.race([committedPut(call, nodes, path, put), ...(path ? [observePut(nodes, put.fields, ms, signal)] : [])])
           .finally(() => { stop(PUT_ENDED); });
       });
@@ -150,11 +150,12 @@ export class Lock {
   static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number, hasOwnConnections: boolean): Promise<Lock> {
     const put = op.put(key, options.value ?? "", { condition: ifMissing() });
     const { fields } = put;
-    const path = await pathOf(nodes, key, { signal: options.signal });
-    const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal, isUrgent: true });
+    const { trace } = options;
+    const path = await pathOf(nodes, key, { signal: options.signal, trace });
+    const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal, trace, isUrgent: true });
     try {
       return await withAnySignal([options.signal, lease.signal], async (signal) => {
-        const token = await waitForKey(nodes, path, { ...put, fields: { ...fields, lease: lease.id } }, { timeoutMs: leftMs(), signal });
+        const token = await waitForKey(nodes, path, { ...put, fields: { ...fields, lease: lease.id } }, { timeoutMs: leftMs(), signal, trace });
         // After a stall the lease may have ended since the put. The next renewal tells.
         const waited = new Stopwatch();
         while (!lease.alive()) {
@@ -166,7 +167,7 @@ export class Lock {
       });
     } catch (error) {
       // The put may have succeeded, or still do so (rule K2). If this fails too, the lease expires.
-      const revoked = lease.revoke().catch(() => undefined);
+      const revoked = lease.end({}).catch(() => undefined);
       await unlessAborted(revoked, options.signal).catch(() => Promise.race([revoked, sleep(REVOCATION_GRACE_MS, undefined)]));
       throw error;
     }
@@ -182,8 +183,9 @@ export class Lock {
     } finally {
       loss = await this.#leave();
     }
-    if (loss) throw new LockLost("the lock was lost before the function returned", { cause: loss });
-    return result;
+    if (!loss) return result;
+    const lost = new LockLost("the lock was lost before the function returned", { cause: loss });
+    throw this.#nodes.observer.named(lost, { name: "lock", key: this.key });
   }
 
   /** Returns a loss that the application does not know. If the release finds the key unchanged, a late renewal has done no harm. */
@@ -230,7 +232,7 @@ export class Lock {
     checkedOptions("call", options);
     while (this.held()) {
       try {
-        await this.#put(value, options);
+        await this.#nodes.observer.run({ name: "put", key: this.key }, options, (traced) => this.#put(value, traced));
         return;
       } catch (error) {
         if (error === options.signal?.reason) throw error; // it may be the loss of another lock
@@ -242,7 +244,7 @@ export class Lock {
       }
       // Another update may have come first.
       const known = this.#version;
-      this.#onRead(await executeOne(this.#nodes, op.get(this.key), options), known);
+      this.#onRead(await callOne(this.#nodes, op.get(this.key), options), known);
     }
     throw this.signal.reason;
   }
@@ -264,7 +266,8 @@ export class Lock {
   /** Returns whether the key was still this holder's. If it throws, the lock is freed when its lease expires. */
   async release(options: CallOptions = {}): Promise<boolean> {
     checkedOptions("call", options);
-    return this.#released ? unlessAborted(this.#released, options.signal) : (this.#released = this.#release(options));
+    if (this.#released) return unlessAborted(this.#released, options.signal);
+    return (this.#released = this.#nodes.observer.run({ name: "unlock", key: this.key }, options, (traced) => this.#release(traced)));
   }
 
   async #release(options: CallOptions): Promise<boolean> {
@@ -277,7 +280,7 @@ export class Lock {
       if (error instanceof ConditionFailed) return false;
       throw error;
     } finally {
-      await this.#lease.revoke(options).catch(() => undefined);
+      await this.#lease.end(options).catch(() => undefined);
       this.#following.abort(this.#loss.signal.reason);
     }
   }

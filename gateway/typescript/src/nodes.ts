@@ -4,9 +4,12 @@ import { Background } from "./background.js";
 import { type Bytes, joined, jsonIn, type Query, queryString } from "./bytes.js";
 import { NotSent } from "./cluster_check.js";
 import { Dispatch } from "./dispatch.js";
+import { defaultNodes } from "./environment.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import { HeadStart } from "./head_start.js";
 import type { Needs } from "./lanes.js";
+import type { Login } from "./login.js";
+import { type Hook, Observer } from "./observer.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { type Sha256, sha256 } from "./sha256.js";
@@ -18,8 +21,11 @@ import { STALL_MS, STREAM_CALLS_PER_TURN, Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
 export interface ClientOptions {
-  /** The URLs of some nodes, or of a load balancer. A page can also give a path. A function is called before each attempt. */
-  nodes: string | readonly string[] | (() => readonly string[]);
+  /**
+   * The URLs of some nodes, or of a load balancer. A page can also give a path. A function is called before each attempt.
+   * Default: those in the environment variable DISTRIKV_URL, separated by commas.
+   */
+  nodes?: string | readonly string[] | (() => readonly string[]) | undefined;
   /** For a secure cluster. A function is called before each attempt, so the token can be rotated. */
   token?: string | (() => string | Promise<string>) | undefined;
   /**
@@ -39,6 +45,16 @@ export interface ClientOptions {
   fetch?: Fetch | undefined;
   /** False skips the request for /v1/topology that tells whether a node still belongs to the client's cluster. Default: true. */
   checkCluster?: boolean | undefined;
+  /** Called when a call ends, in its caller's async context. If it throws or rejects, that is only logged. */
+  onCall?: Hook | undefined;
+}
+
+/** What the client for Node replaces. */
+export interface Runtime {
+  transport?: Transport | undefined;
+  streams?: Streams | undefined;
+  sha256?: Sha256;
+  login?: Login | undefined;
 }
 
 export interface HttpRequest {
@@ -79,14 +95,15 @@ export class Reply {
     return new TextDecoder().decode(this.body);
   }
 
-  json(): { error?: Partial<ErrorJson> } {
+  json(): { error?: Partial<ErrorJson> & { operation?: number } } {
     return this.response.json ?? jsonIn(this.pieces);
   }
 
   /** For a reply that the caller did not expect. */
   error(): DistriKVError {
     const { status } = this.response;
-    const { code = "", message = `unexpected reply from ${this.attempt.url}: HTTP status ${String(status)}` } = this.json().error ?? {};
+    const route = this.attempt.path.split("/", 3).join("/"); // the rest may be a secret
+    const { code = "", message = `unexpected reply from ${this.attempt.node}${route}: HTTP status ${String(status)}` } = this.json().error ?? {};
     const etag = code === "condition_failed" ? this.header("ETag") : undefined;
     return errorOf(status, { code, message }, etag && fromEtag(etag));
   }
@@ -128,19 +145,25 @@ function explained(why: string): string {
   return why.includes("wrong version number") ? "this port does not use TLS. Check the port, or use http:// for a cluster without credentials" : why;
 }
 
+const BAD_CERTIFICATE = /CERT|UNABLE_TO_VERIFY/;
+
 /** Node's fetch gives the reason in `cause`, node:http and Bun in `code`, and Deno in `message`. In a browser, any request may have arrived. */
 function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
   const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
-    /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
+    [/ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT/, BAD_CERTIFICATE].some((codes) => codes.test(cause?.code ?? code ?? ""));
   const advice = isOfCheck && !wasNotSent && explained(why) === why ? CHECK_ADVICE : "";
   return new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}${advice}`, { cause: error });
 }
 
 /** The error of a transfer, as its caller gets it. */
-function failureAt(node: string, error: unknown): unknown {
+function failureAt(node: string, error: unknown, login: Login | undefined): unknown {
   if (error instanceof NotCarried) return error;
+  if (login) {
+    const { code = "", message = code } = (error as TransportError).cause ?? (error as TransportError);
+    if (BAD_CERTIFICATE.test(code)) return login.refusal(`cannot verify the certificate of ${node} with ${login.path}: ${message}`, { cause: error });
+  }
   if (!(error instanceof NotSent)) return noReply(node, error);
   return error.isRefusal ? error.cause : noReply(node, error.cause, true);
 }
@@ -155,9 +178,18 @@ function headersOf(request: Pick<HttpRequest, "headers">, node: string, token: s
   // Shows a node behind a proxy that the page is not of another site, which would need a preflight for this header.
   const page = pageUrl();
   if (page && page.origin === new URL(node).origin) headers["X-Same-Origin"] = "1";
-  if (token !== undefined) headers.Authorization = `Bearer ${token}`.trimEnd(); // a token from a file ends with a newline
+  if (token === undefined) return headers;
+  headers.Authorization = `Bearer ${token}`.trimEnd(); // a token from a file ends with a newline
+  if (/[^ -~]/.test(headers.Authorization)) throw new TypeError("the token must be printable ASCII"); // the error of fetch would quote it
   return headers;
 }
+
+/** Hides a user, a password and a query, any of which may be a token. A token may have slashes. */
+function withoutSecrets(url: string): string {
+  return url.replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/([?#]).+/s, "$1(hidden)").replace(/dkv_[\da-f]{32,}/g, "dkv_(hidden)");
+}
+
+const mayGetToken = (node: string): boolean => /^(https:|http:\/\/localhost(:\d+)?(\/|$))/.test(node);
 
 export class Nodes {
   readonly timeoutMs: number;
@@ -168,6 +200,9 @@ export class Nodes {
   /** Whether all callers have the same route. */
   readonly hasOneRoute: boolean;
   readonly background = new Background();
+  readonly observer: Observer;
+  readonly hash: Sha256;
+  readonly login: Login | undefined;
   /** The calls that a node may hold. */
   openWaits = 0;
   /** Whether a node has served a request of a job queue. */
@@ -189,14 +224,17 @@ export class Nodes {
   /** The last list of nodes, as given and as checked. */
   #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
-  constructor(options: ClientOptions, transport?: Transport, readonly hash: Sha256 = sha256, streams?: Streams) {
-    this.#options = { ...options };
+  constructor(options: ClientOptions, { transport, streams, login, sha256: hash = sha256 }: Runtime) {
+    const { nodes = defaultNodes(), token } = options;
+    this.#options = { ...options, nodes };
+    this.observer = new Observer(options.onCall);
+    this.hash = hash;
+    this.login = login;
     this.#transport = transport ?? fetchTransport(options.fetch);
     this.#usesGlobalFetch = !transport && !options.fetch;
     // A page may be unable to read the topology, and a given fetch may be a mock.
     const mayReadTopology = options.checkCluster !== false && !options.fetch && !pageUrl();
     const sources = !mayReadTopology ? "none" : transport ? "all" : "without TLS";
-    const { nodes, token } = options;
     const usable = mayReadTopology && typeof token !== "function" ? streams : undefined; // a stream has one token
     this.#dispatch = new Dispatch(this.#transport, usable, this.background, sources, () => this.#list.urls);
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
@@ -209,7 +247,7 @@ export class Nodes {
     [this.turns, this.streamTurns] = [turnsOf(1), turnsOf(STREAM_CALLS_PER_TURN)];
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
-    if (this.hasOneRoute && this.#dispatch.streams) this.#onlyRoute = { urls: this.#urls(), token: token as string | undefined };
+    if (this.hasOneRoute && this.#dispatch.streams) this.#onlyRoute = { urls: this.#urls(), get token() { return login?.token ?? token as string; } };
   }
 
   get expectsStream(): boolean {
@@ -264,7 +302,7 @@ export class Nodes {
 
   /** REQUIRES: it runs in the async context of the caller whose request will take the route. */
   async #route(signal: AbortSignal | undefined): Promise<Route> {
-    const { token } = this.#options;
+    const { token = this.login?.token } = this.#options;
     return { urls: this.#urls(), token: typeof token === "function" ? await unlessAborted(token(), signal) : token };
   }
 
@@ -282,12 +320,22 @@ export class Nodes {
     attempts.node = undefined;
     this.#rotation.admit(node, request.isUrgent ?? false);
     const target = request.query ? request.path + queryString(request.query, request.path.includes("?") ? "&" : "?") : request.path;
-    const outgoing = { method, node, target, headers: headersOf(request, node, token), body };
+    const outgoing = { method, node, target, headers: headersOf(request, node, this.#tokenFor(node, token)), body };
     signal?.throwIfAborted();
     const sent = new Stopwatch();
     const call = attempts.way === "plain" ? undefined : request.streamCall;
     const transfer = this.#dispatch.send(outgoing, call && { call, isRequired: attempts.way === "stream", timeoutMs: leftMs }, this.#hasAnswer);
-    return this.#receive(request, { node, url: node + target, sent, transfer }, attempts, patienceMs, waitMs, signal);
+    attempts.trace?.noteAttempt(node);
+    return this.#receive(request, { node, path: request.path, sent, transfer }, attempts, patienceMs, waitMs, signal);
+  }
+
+  /** The file may have changed since the URL was checked. */
+  #tokenFor(node: string, token: string | undefined): string | undefined {
+    const { login } = this;
+    if (!login || token === undefined || node.startsWith("https:")) return token;
+    if (login.allowsOpen) return undefined;
+    if (mayGetToken(node)) return token;
+    throw login.refusal(`${node} is not secured; connect without credentials, or set allow_open in ${login.path}`);
   }
 
   /** Asks the node last, until it answers a probe. */
@@ -358,7 +406,7 @@ export class Nodes {
     } catch (error) {
       if (timeout || (signal?.aborted && (waitMs === 0 || attempt.sent.elapsedMs > BRIEF_WAIT_MS))) this.#rotation.suspect(node);
       signal?.throwIfAborted();
-      const failure = failureAt(node, error);
+      const failure = failureAt(node, error, this.login);
       if (failure instanceof NotCarried) throw failure;
       this.#dispatch.check.forget(node);
       if (timeout) attempts.silent.push(node);
@@ -390,15 +438,15 @@ export class Nodes {
 
   /** A request of the client's own, without retries. */
   async #get(node: string, target: string, signal: AbortSignal, token?: string): Promise<{ status: number; body: Uint8Array[] }> {
-    const transfer = this.#transport({ method: "GET", node, target, headers: headersOf({}, node, token) });
+    const transfer = this.#transport({ method: "GET", node, target, headers: headersOf({}, node, this.#tokenFor(node, token)) });
     const cancel = onAbort(signal, () => { transfer.abort(); });
     return transfer.response.then(async (response) => ({ status: response.status, body: await readBody(response) })).finally(cancel);
   }
 
   #urls(): string[] {
-    const { nodes } = this.#options;
+    const { nodes = [] } = this.#options;
     const given = ([] as string[]).concat(typeof nodes === "function" ? nodes() : nodes);
-    if (given.length === 0) throw new TypeError("nodes must have at least one URL");
+    if (given.length === 0) throw new TypeError("no nodes: give at least one URL in the option nodes, or omit that and set DISTRIKV_URL");
     const isKnown = given.length === this.#list.given.length && given.every((url, index) => url === this.#list.given[index]);
     // A path is relative to the page, whose URL can change.
     if (!isKnown || pageUrl()) this.#list = { given, urls: given.map((url) => this.#checked(url)) };
@@ -408,11 +456,10 @@ export class Nodes {
   #checked(given: string): string {
     const page = pageUrl();
     const url = page && /^\.{0,2}\//.test(given) ? new URL(given, page.href).href : given;
-    if (!/^https?:\/\/[^@?#,]+$/.test(url)) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${url}`);
-    const { protocol, hostname, href } = new URL(url);
-    if (this.#options.token !== undefined && protocol !== "https:" && hostname !== "localhost") {
-      throw new TypeError(`a token needs an https URL, not ${url}`);
-    }
+    const href = /^https?:\/\/[^@?#,]+$/.test(url) ? URL.parse(url)?.href : undefined;
+    if (href === undefined) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${withoutSecrets(String(url as unknown))}`);
+    if (this.#options.token !== undefined && !mayGetToken(href)) throw new TypeError(`a token needs an https URL, not ${url}`);
+    this.#tokenFor(href, this.login?.token); // throws if the file does not allow the node
     return href.replace(/\/$/, "");
   }
 }

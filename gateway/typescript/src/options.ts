@@ -18,7 +18,7 @@ export type WriteName = keyof typeof OF_OPERATION;
 
 const OF_CALL = {
   ...OF_OPERATION,
-  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "yieldStalledCalls", "fetch", "checkCluster"],
+  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "yieldStalledCalls", "fetch", "checkCluster", "onCall"],
   read: READ,
   batch: [...READ, "idempotencyKey"],
   call: CALL,
@@ -54,6 +54,14 @@ export function checkedOptions<T extends object>(call: keyof typeof OF_CALL, giv
     if (given[name as keyof T] !== undefined && !own.includes(name) && !more.includes(name)) throw refusal(`unknown option "${name}"`);
   }
   return given;
+}
+
+const ALL = [...new Set([...Object.values(OF_CALL).flat(), ...WRITE])];
+
+/** The options in an object that can be spread, which would otherwise lose the inherited ones. */
+export function flattened<T extends object>(given: T): T {
+  if (Object.getPrototypeOf(given) === Object.prototype) return given;
+  return Object.fromEntries(ALL.filter((name) => name in given).map((name) => [name, given[name as keyof T]])) as T;
 }
 
 /** Checks the options of a client's write, and returns those that belong to its operation. */

@@ -12,12 +12,12 @@ const SUFFIX = `${"x".repeat(480)}//./`;
 const keepsPaths = new WeakMap<Nodes, boolean>();
 
 /** Whether the key reaches the node unchanged in a path. The first key for which that matters costs a request. */
-export async function survivesPath(nodes: Nodes, key: Bytes, { signal, timeoutMs }: CallOptions): Promise<boolean> {
+export async function survivesPath(nodes: Nodes, key: Bytes, { signal, timeoutMs, trace }: CallOptions): Promise<boolean> {
   if (!/\/\/|\/\.\.?(\/|$)/.test(`/${toBinary(key)}`)) return true;
   // A GET below the caller's own key, because a proxy may allow nothing else.
   const probe = joined([toBytes(key), toBytes(SUFFIX)]);
   const request = { method: "GET", path: keyPath(probe) as string } as const;
-  return keepsPaths.get(nodes) ?? new Call(nodes, "harmless", { signal, timeoutMs, isUrgent: true }).run(request, (reply) => {
+  return keepsPaths.get(nodes) ?? new Call(nodes, "harmless", { signal, timeoutMs, trace, isUrgent: true }).run(request, (reply) => {
     const error = reply.error();
     if (isTransient(error)) throw error;
     // Any other answer proves nothing, and a batch is always safe.

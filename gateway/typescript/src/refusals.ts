@@ -1,4 +1,4 @@
-// When the background requests of a lock count as refused.
+// When a repeated request, such as a lock's renewal, counts as refused.
 import { BadRequest, type DistriKVError, Forbidden, LeaseEnded, Unauthenticated } from "./errors.js";
 import { Stopwatch } from "./time.js";
 

@@ -40,17 +40,20 @@ interface Page {
 /** The lowest key. Without a cursor, a change to many keys answers only at its end, which may be after the timeout. */
 export const FIRST_CURSOR = "00";
 
+/** Only a scan reports each page as a call, because its caller runs between them. */
 async function* pages(nodes: Nodes, field: keyof Page, prefix: Bytes, more: Query, options: Range & ReadOptions): AsyncGenerator<Page, void> {
   const query = { prefix: checkedBytes("prefix", prefix).length > 0 ? prefix : undefined, start: options.start, end: options.end,
     read: options.fromReplica ? "replica" : undefined, ...more };
   const [method, effect] = field === "deleted" ? (["DELETE", "idempotent"] as const) : (["GET", "harmless"] as const);
   let cursor = field === "deleted" ? FIRST_CURSOR : undefined;
   do {
-    const page = await new Call(nodes, effect, options).run({ method, path: "/v1/kv", query: { ...query, cursor } }, (reply) => {
+    const request = { method, path: "/v1/kv", query: { ...query, cursor } };
+    const ask = (given: CallOptions): Promise<Page> => new Call(nodes, effect, given).run(request, (reply) => {
       const json = reply.json() as Page;
       if (json[field] === undefined) throw reply.error();
       return json;
     });
+    const page = await (field === "items" ? nodes.observer.run({ name: "scan", key: prefix }, options, ask) : ask(options));
     yield page;
     cursor = page.cursor;
   } while (cursor !== undefined);
@@ -69,14 +72,20 @@ export async function* scan(nodes: Nodes, prefix: Bytes, options: ScanOptions & 
 }
 
 export async function count(nodes: Nodes, prefix: Bytes, options: Range & ReadOptions): Promise<number> {
-  let sum = 0;
-  for await (const page of pages(nodes, "count", prefix, { count: true }, options)) sum += page.count ?? 0;
-  return sum;
+  return nodes.observer.run({ name: "count", key: checkedBytes("prefix", prefix) }, options, async (traced) => {
+    let sum = 0;
+    for await (const page of pages(nodes, "count", prefix, { count: true }, traced)) sum += page.count ?? 0;
+    return sum;
+  });
 }
 
 export async function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
+  return nodes.observer.run({ name: "delete_all", key: checkedBytes("prefix", prefix) }, options, (traced) => deleteRange(nodes, prefix, traced));
+}
+
+async function deleteRange(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
   const { start, end } = options;
-  const isBounded = checkedBytes("prefix", prefix).length > 0 || (start !== undefined && end !== undefined);
+  const isBounded = prefix.length > 0 || (start !== undefined && end !== undefined);
   if ((!isBounded || start?.length === 0 || end?.length === 0) && !options.everything) {
     throw new BadRequest("an empty prefix, start or end does not limit the delete; give it a value, or confirm with { everything: true }");
   }

@@ -8,6 +8,7 @@ import { Entry, type Listing } from "./entry.js";
 import { ConditionFailed, Conflict, DistriKVError, isTransient, NotACounter, UnknownOutcome } from "./errors.js";
 import { executeAtomicallyWithJobs } from "./jobs/batch.js";
 import type { Nodes } from "./nodes.js";
+import { batchSubject, subjectOf } from "./observer.js";
 import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { randomKey } from "./random.js";
@@ -78,7 +79,7 @@ class Attempt implements Transaction {
       this.#isOver = true;
     }
     if (this.failure) throw this.failure.error;
-    if (this.#buffered.length > 0) await this.#commit();
+    if (this.#buffered.length > 0) await this.#call(this.#buffered, (traced) => this.#commit(traced));
     else if (this.#checks.length === 0 && isGenerator(result)) throw new TypeError("transact() cannot run a generator; pass an async function");
     return result;
   }
@@ -95,7 +96,7 @@ class Attempt implements Transaction {
     await this.#inTurn(async () => {
       const unread = [...new Map(named.filter(([id], index) => !this.#entries.has(id) && !replaces(writes[index]?.[0])))];
       if (unread.length === 0) return;
-      const entries = (await this.#execute(unread.map(([, key]) => op.get(key)))) as (Entry | undefined)[];
+      const entries = (await this.#read(unread.map(([, key]) => op.get(key)))) as (Entry | undefined)[];
       for (const [index, [id, key]] of unread.entries()) {
         const entry = entries[index];
         this.#entries.set(id, entry);
@@ -111,7 +112,7 @@ class Attempt implements Transaction {
     const writes = [...this.#writes].filter(([id]) => id.startsWith(start));
     await this.#inTurn(async () => {
       if (this.#listings.has(start)) return;
-      const [{ entries, etag }] = (await this.#execute([op.getPrefix(prefix)])) as [Listing];
+      const [{ entries, etag }] = (await this.#read([op.getPrefix(prefix)])) as [Listing];
       this.#listings.set(start, entries);
       this.#checks.push(op.checkPrefix(prefix, etag));
     });
@@ -154,12 +155,12 @@ class Attempt implements Transaction {
     return turn;
   }
 
-  async #commit(): Promise<void> {
+  async #commit(traced: CallOptions): Promise<void> {
     try {
-      await this.#execute(this.#buffered, randomKey());
+      await this.#execute(this.#buffered, traced, randomKey());
     } catch (error) {
       // A batch reports only one failure. This one may follow from a read that has changed as well.
-      if (error instanceof ConditionFailed || error instanceof NotACounter) await this.#execute([]);
+      if (error instanceof ConditionFailed || error instanceof NotACounter) await this.#execute([], traced);
       // The node's message advises the idempotency key, which the caller does not have.
       if (error instanceof UnknownOutcome && !this.options.signal?.aborted) {
         throw new UnknownOutcome("the commit may have been applied, or may still be; read its keys before retrying", { cause: error });
@@ -168,31 +169,38 @@ class Attempt implements Transaction {
     }
   }
 
+  /** Makes a read or the commit one call. */
+  async #call<T>(operations: Operation[], work: (traced: CallOptions) => Promise<T>): Promise<T> {
+    try {
+      return await this.nodes.observer.run(batchSubject("atomic_batch", operations), this.options, work);
+    } catch (error) {
+      this.failure = { error };
+      throw error;
+    }
+  }
+
+  #read(operations: Operation[]): Promise<unknown[]> {
+    return this.#call(operations, (traced) => this.#execute(operations, traced));
+  }
+
   /** Runs the operations if no earlier read has changed. */
-  async #execute(operations: Operation[], idempotencyKey?: string): Promise<unknown[]> {
+  async #execute(operations: Operation[], { signal, session, trace }: CallOptions, idempotencyKey?: string): Promise<unknown[]> {
     const checks = [...this.#checks];
-    const { signal, session } = this.options;
     const merged = asOneWrite(checks, operations);
     try {
       const batch = merged ? [merged] : [...checks, ...operations];
-      return (await executeAtomicallyWithJobs(this.nodes, batch, { signal, session }, idempotencyKey)).slice(checks.length);
+      return (await executeAtomicallyWithJobs(this.nodes, batch, { signal, session, trace }, idempotencyKey)).slice(checks.length);
     } catch (error) {
-      this.failure = { error };
       if (merged && error instanceof DistriKVError && error.operation === 0 && !(error instanceof ConditionFailed)) {
         if (isTransient(error)) error.operation = undefined; // the batch has failed as a whole
       } else if (error instanceof DistriKVError && error.operation !== undefined) {
-        const changed = error instanceof ConditionFailed ? checks[error.operation]?.fields : undefined;
-        if (changed) this.failure.error = new Conflict(`${nameOf(changed)} changed during the transaction; nothing was written`);
+        const changed = error instanceof ConditionFailed ? checks[error.operation] : undefined;
+        if (changed) throw this.nodes.observer.named(new Conflict("it changed during the transaction; nothing was written"), subjectOf(changed));
         error.operation = error.operation < checks.length ? undefined : error.operation - checks.length;
       }
-      throw this.failure.error;
+      throw error;
     }
   }
-}
-
-function nameOf({ key, prefix }: Fields): string {
-  const name = key ?? prefix ?? "";
-  return JSON.stringify(typeof name === "string" ? name : toBinary(name));
 }
 
 /** Reruns `body` while its reads change, but not after `options.timeoutMs`. Each request has the client's timeout. */

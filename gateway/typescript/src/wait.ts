@@ -8,11 +8,14 @@ import type { Nodes, Reply } from "./nodes.js";
 import { op } from "./operations.js";
 import { KEY_POLL_MS, survivesPath } from "./path_check.js";
 import { checkedMs, sleep, Stopwatch } from "./time.js";
+import type { Trace } from "./trace.js";
 import { toEtag, type Version } from "./versions.js";
 
 export interface WaitOptions extends Abortable {
   /** How long to wait. Default: Infinity. */
   timeoutMs?: number | undefined;
+  /** @internal */
+  trace?: Trace | undefined;
 }
 
 /** Of one request. Proxies often give up after a minute, and fetch does after five. */
@@ -89,13 +92,14 @@ function entryOf(key: Bytes, reply: Reply): Entry {
 }
 
 export async function wait(nodes: Nodes, key: Bytes, version: Version | undefined, options: WaitOptions): Promise<Entry | undefined> {
-  const { signal } = options;
+  const { signal, trace } = options;
   const request = { method: "GET", path: waitPath(key), headers: unless(version) } as const;
-  const read = (): Promise<Entry | undefined> => executeOne(nodes, op.get(key), { signal, isUrgent: true });
+  const read = (): Promise<Entry | undefined> => executeOne(nodes, op.get(key), { signal, trace, isUrgent: true });
   /** Undefined while the key is unchanged. */
   const ask = async (ms: number): Promise<{ entry: Entry | undefined } | undefined> => {
-    if (await survivesPath(nodes, key, { signal })) {
-      const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
+    if (await survivesPath(nodes, key, { signal, trace })) {
+      const reply = await new Call(nodes, "harmless", { signal, trace }, { ms })
+        .run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
       if (reply.response.status === 200) return { entry: entryOf(key, reply) };
       return version !== undefined && isMissing(reply) ? { entry: undefined } : undefined;
     }
@@ -110,12 +114,11 @@ export async function wait(nodes: Nodes, key: Bytes, version: Version | undefine
 }
 
 export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {
-  const { signal } = options;
-  checkedBytes("prefix", prefix);
+  const { signal, trace } = options;
   /** `slice` lets the node end a request without reading the prefix. */
   const ask = (ms: number, known: Version | undefined, slice: boolean): Promise<Reply> => {
     const request = { method: "GET", path: "/v1/kv", query: { prefix, slice }, headers: unless(known) } as const;
-    return new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => one.expect(200, 204, 304));
+    return new Call(nodes, "harmless", { signal, trace }, { ms }).run(request, (one) => one.expect(200, 204, 304));
   };
   const listingIn = (reply: Reply): Listing => listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
   const changed = await waitFor(nodes, options, (ms) => ask(ms, etag ?? "0-0", true), (one) => one.response.status === 200);

@@ -98,7 +98,7 @@ test("bad input is refused with its cause, before anything is sent", async () =>
   await assert.rejects(offline.execute([kv.op.check("k", kv.ifExists()), kv.op.put("k", "v")]), /only in an atomic batch/);
   await assert.rejects(offline.touch("k", {}), /needs ttlMs or lease/);
   await assert.rejects(offline.increment("k", 1, { idempotencyKey: "日" }), /idempotencyKey must be printable ASCII/);
-  assert.throws(() => new kv.Client(), /options must be an object.*nodes/);
+  assert.throws(() => new kv.Client("http://localhost"), /options must be an object.*nodes/);
   await assert.rejects(offline.put("k", "v", { ttlMs: NaN }), RangeError);
   await assert.rejects(offline.put("k", "v", { condition: "7-1" }), /a condition must come from/);
   await assert.rejects(offline.get("k", { timeoutMs: Infinity }), RangeError);

@@ -17,12 +17,12 @@ export function jobPut({ fields, adds }: Operation, key = newJobKey(adds?.delayM
 }
 
 /** Stores each value unless its key exists. Returns the stored ones. */
-async function firstValues(nodes: Nodes, records: [string, string][], { signal, timeoutMs }: BatchOptions): Promise<string[]> {
+async function firstValues(nodes: Nodes, records: [string, string][], { signal, timeoutMs, trace }: BatchOptions): Promise<string[]> {
   const puts = records.map(([key, value]) => op.put(key, value, { condition: ifMissing(), ttlMs: NAME_RECORD_TTL_MS }));
-  const outcomes = await execute(nodes, puts, { signal, timeoutMs, idempotencyKey: randomKey() });
+  const outcomes = await execute(nodes, puts, { signal, timeoutMs, trace, idempotencyKey: randomKey() });
   for (const outcome of outcomes) if (!outcome.ok && !(outcome.error instanceof ConditionFailed)) throw withoutEffect(outcome.error);
   if (outcomes.every(({ ok }) => ok)) return records.map(([, value]) => value);
-  const reads = (await execute(nodes, records.map(([key]) => op.get(key)), { signal, timeoutMs })) as Outcome<Entry | undefined>[];
+  const reads = (await execute(nodes, records.map(([key]) => op.get(key)), { signal, timeoutMs, trace })) as Outcome<Entry | undefined>[];
   return reads.map((read) => {
     if (!read.ok) throw read.error;
     if (!read.value) throw new Unavailable("the record of the idempotency key has just expired; nothing was written");

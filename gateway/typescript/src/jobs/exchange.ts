@@ -24,7 +24,8 @@ export class Exchange {
   readonly #slot: number;
   #isPathSafe = false;
 
-  constructor(private readonly queue: string, private readonly taker: Taker, tries: number) {
+  constructor(private readonly taker: Taker, tries: number) {
+    const { queue } = taker;
     this.#target = `${queuePath("take", queue)}?raw=true&hold=${durationText(taker.holdMs)}&tries=${String(tries)}`;
     this.#slot = slotOf(baseOf(queue));
   }
@@ -33,10 +34,15 @@ export class Exchange {
    * Only a request without finishes can wait. It is harmless to repeat: finishes commit once, and the jobs of a lost reply return.
    * A repeated finish takes no jobs, because the worker may have stopped meanwhile, or its holds may have ended.
    */
-  async send(done: readonly Job[], count: number, options: CallOptions, waitMs = 0): Promise<Exchanged> {
-    const { signal } = options;
+  send(done: readonly Job[], count: number, options: CallOptions, waitMs = 0): Promise<Exchanged> {
+    const subject = { name: done.length > 0 ? "queue_finish" : "queue_take", key: this.taker.queue } as const;
+    return this.taker.nodes.observer.run(subject, options, (traced) => this.#send(done, count, traced, waitMs));
+  }
+
+  async #send(done: readonly Job[], count: number, options: CallOptions, waitMs: number): Promise<Exchanged> {
+    const { signal, trace } = options;
     const { nodes, name } = this.taker;
-    if (!this.#isPathSafe) await requireSafePath(nodes, this.queue, { signal });
+    if (!this.#isPathSafe) await requireSafePath(nodes, this.taker.queue, { signal, trace });
     this.#isPathSafe = true;
     const request: HttpRequest = { method: "POST", path: `${this.#target}&count=${String(count)}`, headers: { "X-Worker": name },
       body: done.map(({ receipt }) => receipt).join("\n"), isTake: true, slot: this.#slot };
@@ -45,7 +51,7 @@ export class Exchange {
       options.onFailure?.(error);
     };
     // A finish is urgent, or it would queue behind the calls of handlers.
-    const call = new Call(nodes, "harmless", { signal, onFailure, isUrgent: done.length > 0 }, done.length > 0 ? undefined : { ms: waitMs });
+    const call = new Call(nodes, "harmless", { signal, trace, onFailure, isUrgent: done.length > 0 }, done.length > 0 ? undefined : { ms: waitMs });
     const reply = await askQueueRoute(nodes, call, request);
     // The values follow the line of JSON.
     const { body } = reply;

@@ -8,6 +8,7 @@ import type { HttpRequest, Nodes } from "../nodes.js";
 import { op, type Operation } from "../operations.js";
 import { checkedOptions } from "../options.js";
 import { durationText, LazyAbort, unlessAborted } from "../time.js";
+import type { CallName } from "../trace.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
 import { errorText } from "./error_text.js";
 import { checkedDelay, checkedHold } from "./layout.js";
@@ -50,6 +51,7 @@ export class StoredJob {
 /** Who has taken a job, and how. */
 export interface Taker {
   readonly nodes: Nodes;
+  readonly queue: string;
   /** For the header X-Worker. */
   readonly name: string | undefined;
   readonly holdMs: number;
@@ -126,15 +128,19 @@ export class Job extends StoredJob {
   /** Deletes the job. The operations commit with that, so they take effect exactly once. Returns as executeAtomically() does. */
   async finish<T extends readonly Operation[] = []>(operations?: readonly [...T], options: BatchOptions = {}): Promise<Results<T>> {
     checkedOptions("batch", options);
-    const { nodes } = this.#taker;
     const given: unknown = operations ?? [];
     if (!Array.isArray(given)) throw new TypeError("finish() takes an array of operations, and then its options");
-    if (given.length === 0) return this.follow(this.#ask(new Call(nodes, "idempotent", options), { method: "DELETE" }).then(() => [] as Results<T>));
+    const own = [...given as Operation[]];
+    return (await this.follow(this.#call("queue_finish", options, (traced) => this.#finish(own, traced), own))) as Results<T>;
+  }
+
+  async #finish(operations: Operation[], options: BatchOptions): Promise<unknown[]> {
+    const { nodes } = this.#taker;
+    if (operations.length === 0) return this.#ask(new Call(nodes, "idempotent", options), { method: "DELETE" }).then(() => []);
     try {
-      const results = await this.follow(executeAtomicallyWithJobs(nodes, [...given as Operation[], op.finishJob(this.receipt)], options));
-      return results.slice(0, -1) as Results<T>;
+      return (await executeAtomicallyWithJobs(nodes, [...operations, op.finishJob(this.receipt)], options)).slice(0, -1);
     } catch (error) {
-      if (error instanceof DistriKVError && error.operation === given.length) error.operation = undefined;
+      if (error instanceof DistriKVError && error.operation === operations.length) error.operation = undefined;
       throw error;
     }
   }
@@ -161,9 +167,11 @@ export class Job extends StoredJob {
 
   /** @internal */
   async return(request: Return, options: CallOptions): Promise<void> {
-    const call = new Call(this.#taker.nodes, "idempotent", options);
-    await this.follow(this.#ask(call, request).catch((error: unknown) => {
-      if (!(error instanceof JobLost && call.isInDoubt)) throw error; // otherwise an earlier attempt may have ended the receipt
+    await this.follow(this.#call("queue", options, (traced) => {
+      const call = new Call(this.#taker.nodes, "idempotent", traced);
+      return this.#ask(call, request).catch((error: unknown) => {
+        if (!(error instanceof JobLost && call.isInDoubt)) throw error; // otherwise an earlier attempt may have ended the receipt
+      });
     }));
   }
 
@@ -191,12 +199,11 @@ export class Job extends StoredJob {
   async #extend(holdMs: () => number, options: CallOptions): Promise<void> {
     const { nodes, name } = this.#taker;
     const earlier = this.#extension;
-    const send = async (): Promise<void> => {
+    const sent = this.#call("queue", options, async (traced) => {
       if (earlier) await unlessAborted(earlier, options.signal);
       const query: Query = { hold: durationText(holdMs()) };
-      await this.#ask(new Call(nodes, "harmless", { ...options, isUrgent: true }), { query, headers: { "X-Worker": name } });
-    };
-    const sent = send();
+      await this.#ask(new Call(nodes, "harmless", { ...traced, isUrgent: true }), { query, headers: { "X-Worker": name } });
+    });
     this.#extension = sent.catch(() => earlier);
     try {
       await sent;
@@ -206,6 +213,10 @@ export class Job extends StoredJob {
       if (!this.#isSettled) this.cancel(error);
       throw error;
     }
+  }
+
+  #call<T>(name: CallName, options: BatchOptions, work: (traced: BatchOptions) => Promise<T>, operations: Operation[] = []): Promise<T> {
+    return this.#taker.nodes.observer.run({ name, key: this.#taker.queue, operations }, options, work);
   }
 
   async #ask(call: Call, request: Partial<HttpRequest>): Promise<void> {

@@ -64,7 +64,7 @@ export function nameRecordKey(sha256: Sha256, base: string, idempotencyKey: stri
 /** The keys that a finish deletes, and the version that `tries` must have. Throws TypeError for an invalid receipt. */
 export function readReceipt(receipt: unknown): { tries: string; hold: string; job: string; version: Version } {
   const parts = typeof receipt === "string" && /^((?:[\w-]{4})*(?:[\w-]{2,3})?)\.([rl])\.(\d{16}-[\da-f]{24})\.(\d+-\d+)$/.exec(receipt);
-  if (!parts) throw new TypeError(`expected a job or its receipt, not ${String(receipt)}`);
+  if (!parts) throw new TypeError(`expected a job or its receipt, not ${typeof receipt === "string" ? "another text" : String(receipt)}`);
   const [, queue = "", folder, name = "", version = ""] = parts;
   const base = baseOf(headerText(atob(queue.replaceAll("-", "+").replaceAll("_", "/"))));
   return { tries: `${base}tries/${name}`, hold: `${base}holds/${name}`, job: `${base}${folder === "r" ? "ready" : "later"}/${name}`, version };

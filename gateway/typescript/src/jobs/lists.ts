@@ -65,6 +65,10 @@ export function deadJobOf(json: DeadJson): DeadJob {
 export async function listQueues(nodes: Nodes, given: unknown, options: CallOptions): Promise<QueueList> {
   if (typeof given !== "string") throw new TypeError("queues() takes a folder, and then its options");
   const folder = given === "" || given.endsWith("/") ? given : `${given}/`;
+  return nodes.observer.run({ name: "queue", key: folder }, options, (traced) => queuesIn(nodes, folder, traced));
+}
+
+async function queuesIn(nodes: Nodes, folder: string, options: CallOptions): Promise<QueueList> {
   await requireSafePath(nodes, folder, options);
   const reply = await askQueueRoute(nodes, new Call(nodes, "harmless", options), { method: "GET", path: `/v1/queues/${percentEncoded(folder)}` });
   const { queues, incomplete } = reply.json() as { queues?: (StatusJson & { name: string })[]; incomplete?: string };

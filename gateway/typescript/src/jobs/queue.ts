@@ -3,11 +3,12 @@ import type { Outcome } from "../batch.js";
 import type { Bytes, Query } from "../bytes.js";
 import { Call, type CallOptions, type Wait, type WriteOptions } from "../call.js";
 import type { HttpRequest, Nodes, Reply } from "../nodes.js";
-import { jobAdd, type JobOptions } from "../operations.js";
+import { jobAdd, type JobOptions, type Operation } from "../operations.js";
 import { checkedOptions, NO_OPTIONS } from "../options.js";
 import { withReservedRequest } from "../request_limit.js";
 import { FIRST_CURSOR } from "../scan.js";
 import { durationText } from "../time.js";
+import type { CallName } from "../trace.js";
 import { contentTypeOf, isMissing, waitFor } from "../wait.js";
 import type { Adds } from "./adds.js";
 import { executeWithJobs, jobPut } from "./batch.js";
@@ -48,7 +49,10 @@ export class JobQueue {
 
   /** Returns the job's id. A job has at most 1 MiB. Concurrent adds share a request, unless they have options of a call. */
   async add(job: Bytes, options: JobOptions & WriteOptions = NO_OPTIONS): Promise<string> {
-    const add = jobAdd(this.#base, job, checkedOptions("add", options));
+    return await this.#call("queue_add", checkedOptions("add", options), (traced) => this.#add(jobAdd(this.#base, job, options), traced));
+  }
+
+  async #add(add: Operation<string>, options: WriteOptions): Promise<string> {
     if ((options.idempotencyKey ?? undefined) === undefined) return await this.#adds.add(this.name, jobPut(add), options);
     const [outcome] = (await executeWithJobs(this.#nodes, [add], options)) as [Outcome<string>];
     if (!outcome.ok) throw outcome.error;
@@ -57,12 +61,17 @@ export class JobQueue {
 
   /** Waits until a job is due, and holds it. Returns undefined at the timeout. The caller must extend the hold; work() does that. */
   async take(options: TakeOptions = {}): Promise<Job | undefined> {
-    const { holdMs, tries } = holdOf(checkedOptions("take", options));
+    return this.#call("queue_take", checkedOptions("take", options), (traced) => this.#take(traced));
+  }
+
+  async #take(options: TakeOptions & CallOptions): Promise<Job | undefined> {
+    const { signal, trace } = options;
+    const { holdMs, tries } = holdOf(options);
     const taker = this.#taker(holdMs, false);
     const request = { method: "POST", query: { hold: durationText(holdMs), tries }, headers: { "X-Worker": taker.name }, isTake: true } as const;
     // The first take does not wait, so that the client learns at once that the routes are served.
     const ask = async (ms: number): Promise<Reply> =>
-      (await this.#ask("take", request, { signal: options.signal }, { ms: this.#nodes.hasQueues ? ms : 0 })).expect(200, 204);
+      (await this.#ask("take", request, { signal, trace }, { ms: this.#nodes.hasQueues ? ms : 0 })).expect(200, 204);
     const taken = await withReservedRequest(() => waitFor(this.#nodes, options, ask, (reply) => reply.response.status === 200));
     if (!taken) return undefined;
     const [id, receipt] = [taken.header("X-Job-Id"), taken.header("X-Receipt")];
@@ -78,23 +87,25 @@ export class JobQueue {
     if (typeof handler !== "function") throw new TypeError("work() takes a function, and then its options");
     if (Object.prototype.toString.call(handler).includes("Generator")) throw lazyHandler();
     const settings = workSettings(options);
-    await withReservedRequest(() => new Worker(this.name, this.#taker(settings.holdMs, true), handler, settings).run());
+    await withReservedRequest(() => new Worker(this.#taker(settings.holdMs, true), handler, settings).run());
   }
 
   async status(options: CallOptions = {}): Promise<QueueStatus> {
-    const reply = await this.#ask("queues", { method: "GET" }, checkedOptions("call", options));
-    const json = reply.json() as StatusJson;
-    if (json.ready === undefined) throw reply.error();
-    return statusOf(json);
+    return this.#call("queue", checkedOptions("call", options), async (traced) => {
+      const reply = await this.#ask("queues", { method: "GET" }, traced);
+      const json = reply.json() as StatusJson;
+      if (json.ready === undefined) throw reply.error();
+      return statusOf(json);
+    });
   }
 
   /** No job is taken until resume(). Adds and running jobs go on. */
   async pause(options: CallOptions = {}): Promise<void> {
-    (await this.#ask("paused", { method: "PUT" }, checkedOptions("call", options))).expect(204);
+    await this.#changePause("PUT", options);
   }
 
   async resume(options: CallOptions = {}): Promise<void> {
-    (await this.#ask("paused", { method: "DELETE" }, checkedOptions("call", options))).expect(204);
+    await this.#changePause("DELETE", options);
   }
 
   /** Lists jobs without taking them, the ready ones in the order in which they will be taken. The timeout applies to each page. */
@@ -132,8 +143,16 @@ export class JobQueue {
     return this.#changeDead("DELETE", {}, options);
   }
 
+  #call<Options extends CallOptions, T>(name: CallName, options: Options, work: (traced: Options) => Promise<T>): Promise<T> {
+    return this.#nodes.observer.run({ name, key: this.name }, options, work);
+  }
+
+  #changePause(method: "PUT" | "DELETE", options: CallOptions): Promise<Reply> {
+    return this.#call("queue", checkedOptions("call", options), async (traced) => (await this.#ask("paused", { method }, traced)).expect(204));
+  }
+
   #taker(holdMs: number, isWorker: boolean): Taker {
-    return { nodes: this.#nodes, name: holderName(), holdMs, isWorker };
+    return { nodes: this.#nodes, queue: this.name, name: holderName(), holdMs, isWorker };
   }
 
   async #changeDead(method: "POST" | "DELETE", query: Query, options: CallOptions): Promise<number> {
@@ -146,10 +165,14 @@ export class JobQueue {
     checkedOptions("call", options);
     let cursor = method === "GET" ? undefined : FIRST_CURSOR;
     do {
-      const reply = await this.#ask(route, { method, query: { ...query, cursor } }, options);
-      if (isMissing(reply)) return;
-      const page = reply.json() as Page;
-      if ((page.items ?? page.revived ?? page.deleted) === undefined) throw reply.error();
+      const request = { method, query: { ...query, cursor } };
+      const page = await this.#call("queue", options, async (traced): Promise<Page> => {
+        const reply = await this.#ask(route, request, traced);
+        if (isMissing(reply)) return {};
+        const json = reply.json() as Page;
+        if ((json.items ?? json.revived ?? json.deleted) === undefined) throw reply.error();
+        return json;
+      });
       yield page;
       cursor = page.cursor;
     } while (cursor !== undefined);

@@ -43,14 +43,13 @@ export class Worker {
   #failure: { error: unknown } | undefined;
   #wake = (): void => undefined;
 
-  constructor(private readonly queue: string, private readonly taker: Taker, private readonly handler: Handler,
-    private readonly settings: WorkSettings) {
+  constructor(private readonly taker: Taker, private readonly handler: Handler, private readonly settings: WorkSettings) {
     this.#free = settings.concurrency;
-    this.#exchange = new Exchange(queue, taker, settings.tries);
+    this.#exchange = new Exchange(taker, settings.tries);
     this.#holds = new Holds(settings.holdMs, (job, signal) => this.#extend(job, signal), () => { this.#wake(); });
     this.#outages = new Outages(this.#stop.signal, {
       onOutage: (error) => { this.#report(error, undefined); },
-      onRecovery: (ms) => { console.error(`distrikv: queue ${queue}: the outage has ended after about ${(ms / 1000).toFixed()} s`); },
+      onRecovery: (ms) => { console.error(`distrikv: queue ${taker.queue}: the outage has ended after about ${(ms / 1000).toFixed()} s`); },
     });
   }
 
@@ -248,7 +247,7 @@ export class Worker {
 
   #report(error: unknown, job: Job | undefined): void {
     const log = (logged: unknown): void => {
-      console.error("%s", `distrikv: queue ${this.queue}${job ? `, job ${job.id}, try ${String(job.attempt)}` : ""}:`, logged);
+      console.error("%s", `distrikv: queue ${this.taker.queue}${job ? `, job ${job.id}, try ${String(job.attempt)}` : ""}:`, logged);
     };
     // An outage's stack would say nothing.
     const { onError = (): void => { log(!job && error instanceof DistriKVError ? error.message : error); } } = this.settings;

@@ -15,6 +15,18 @@ const MOST_UNREAD_PIECES = 16;
 /** Web application firewalls refuse a request without one. */
 export const USER_AGENT = "distrikv";
 
+const agentsByCa = new Map<string, https.Agent>();
+
+/** Clients with the same CA share it. As in curl, an intermediate CA can be the trusted one. */
+export function agentTrusting(ca: string): https.Agent {
+  const agent = agentsByCa.get(ca) ?? new https.Agent({ ...POOL, ca, allowPartialTrustChain: true });
+  agentsByCa.set(ca, agent);
+  return agent;
+}
+
+/** A client's agent for a node, unless it uses the shared ones. */
+export type AgentOf = (node: string) => http.Agent | undefined;
+
 export function agentFor(isSecure: boolean, given: http.Agent | undefined): http.Agent {
   return given ?? (isSecure ? httpsAgent : httpAgent);
 }
@@ -98,14 +110,14 @@ function endpointOf(node: string): { isSecure: boolean; hostname: string; port: 
   return { isSecure: protocol === "https:", hostname: hostname.replace(/^\[|\]$/g, ""), port, prefix: pathname === "/" ? "" : pathname };
 }
 
-export function httpTransport(given: http.Agent | undefined): Transport {
+export function httpTransport(agentOf: AgentOf): Transport {
   const endpoints = new Map<string, ReturnType<typeof endpointOf>>();
   return ({ method, node, target, headers, body }) => {
     if (endpoints.size > MOST_NODES) endpoints.clear();
     const endpoint = endpoints.get(node) ?? endpointOf(node);
     endpoints.set(node, endpoint);
     const { isSecure, hostname, port, prefix } = endpoint;
-    const agent = agentFor(isSecure, given);
+    const agent = agentFor(isSecure, agentOf(node));
     const request = (isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent, ...lookupFor(agent) });
     request.setHeader("User-Agent", USER_AGENT);
     return new HttpTransfer(request.end(body), agent);

@@ -2,14 +2,21 @@
 import { createHash } from "node:crypto";
 import type { Agent } from "node:http";
 import { Client as FetchClient } from "../client.js";
+import { defaultCredentials } from "../environment.js";
 import type { ClientOptions as FetchClientOptions } from "../nodes.js";
 import { checkedOptions } from "../options.js";
-import { httpTransport } from "./http_transport.js";
+import { CredentialsFile } from "./credentials.js";
+import { type AgentOf, agentTrusting, httpTransport } from "./http_transport.js";
 import { streamsOf } from "./stream_pool.js";
 
 export * from "../index.js";
 
 export interface ClientOptions extends FetchClientOptions {
+  /**
+   * The path of a credentials file, which has the token and the CA. With `agent` or `fetch`, only the token is used.
+   * Without `nodes` and `token`, the default is the environment variable DISTRIKV_CREDENTIALS. "" means none.
+   */
+  credentials?: string | undefined;
   /** An Agent of node:http or node:https, for example to trust a private CA. Give it `keepAlive: true`, and no `maxSockets`. */
   agent?: { destroy(): void } | undefined;
   /** False sends each call as a plain request, instead of many on one WebSocket. Default: true. */
@@ -24,12 +31,16 @@ function sha256(...pieces: Uint8Array[]): string {
 
 /** Uses node:http, and a stream for small calls. With a `fetch` it uses neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
-  constructor(options: ClientOptions) {
-    const { agent, stream, ...common } = checkedOptions("client", options as ClientOptions & { agent?: Agent }, ["agent", "stream"]);
+  constructor(options: ClientOptions = {}) {
+    checkedOptions("client", options, ["agent", "credentials", "stream"]);
+    const { agent, credentials = defaultCredentials(options), stream, ...common } = options as ClientOptions & { agent?: Agent };
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
+    if (credentials !== "" && common.token !== undefined) throw new TypeError("give either credentials or token, not both");
+    const login = credentials === "" ? undefined : new CredentialsFile(credentials);
+    const agentOf: AgentOf = (node) => agent ?? (login?.ca && node.startsWith("https:") ? agentTrusting(login.ca) : undefined);
     // Bun replaces ws by a WebSocket that does not show its socket, and so keeps the process alive.
-    const streams = stream === false || "Bun" in globalThis ? undefined : streamsOf(agent);
-    super(common, common.fetch ? { sha256 } : { sha256, transport: httpTransport(agent), streams });
+    const streams = stream === false || "Bun" in globalThis ? undefined : streamsOf(agentOf);
+    super(common, common.fetch ? { sha256, login } : { sha256, login, transport: httpTransport(agentOf), streams });
   }
 
   /** @internal A client of `distrikv/fetch` counts too, as it does where `distrikv` is that entry point. */

@@ -26,7 +26,7 @@ const TYPE_KEY = Buffer.from("\xff\xffdkv\xfftype", "latin1");
 const [NO_CONDITION, EXISTS, MISSING] = [[0], [2], [3]];
 const [FOREVER, KEEP] = [[0], [1]];
 
-const [OK, NOT_FOUND, BAD_REQUEST, TOO_LARGE, ABORTED, REPEAT] = [0, 1, 3, 4, 16, 21];
+const [OK, NOT_FOUND, BAD_REQUEST, TOO_LARGE, ABORTED, FORBIDDEN, REPEAT] = [0, 1, 3, 4, 16, 19, 21];
 /** By code: its name and its HTTP status. */
 const ERRORS: Record<number, [string, number] | undefined> = {
   1: ["not_found", 404], 3: ["bad_request", 400], 4: ["too_large", 413], 5: ["wrong_version", 400], 6: ["overloaded", 429],
@@ -201,6 +201,12 @@ function statusOf(results: (Success | Failure)[], atomic: boolean): number {
   return failure && (atomic || results.every(([code]) => REFUSALS.includes(code))) ? failureOf(failure).status : 200;
 }
 
+/** One forbidden operation refuses the whole batch. */
+function forbidden(results: ResultJson[]): [status: number, json: object] {
+  const operation = results.findIndex(({ error }) => error?.code === "forbidden");
+  return [403, { error: { ...results[operation]?.error, operation } }];
+}
+
 /** A reply, as the response that a plain request would have had. */
 export class Answer implements StreamAnswer {
   readonly status: number = 200;
@@ -232,8 +238,9 @@ export class Answer implements StreamAnswer {
     }
     if (at !== all.length) throw new Error("the reply has the wrong number of results");
     this.json = { results };
-    if (hasFailure) this.status = statusOf(all, atomic);
-    else this.successes = results;
+    if (!hasFailure) this.successes = results;
+    else if (all.some(([code]) => code === FORBIDDEN)) [this.status, this.json] = forbidden(results);
+    else this.status = statusOf(all, atomic);
   }
 
   header(name: string): string | undefined {

@@ -2,13 +2,13 @@
 import type { Agent } from "node:http";
 import type { Stream, Streams } from "../streams.js";
 import type { Outgoing } from "../transport.js";
+import type { AgentOf } from "./http_transport.js";
 import { NodeStream } from "./stream.js";
 import { callOf } from "./stream_format.js";
 
 const pools = new WeakMap<Agent, StreamPool>();
 
-class StreamPool implements Streams {
-  readonly callOf = callOf;
+class StreamPool {
   /** The latest one for each node and token. One that has ended stays for as long as its patience. */
   readonly #streams = new Map<string, NodeStream>();
 
@@ -31,9 +31,13 @@ class StreamPool implements Streams {
 
 const defaultPool = new StreamPool();
 
-export function streamsOf(agent: Agent | undefined): Streams {
+function poolOf(agent: Agent | undefined): StreamPool {
   if (!agent) return defaultPool;
   const pool = pools.get(agent) ?? new StreamPool(agent);
   pools.set(agent, pool);
   return pool;
+}
+
+export function streamsOf(agentOf: AgentOf): Streams {
+  return { callOf, to: (target) => poolOf(agentOf(target.node)).to(target) };
 }
