@@ -9,7 +9,7 @@ TABLE = pathlib.Path(__file__).resolve().with_name("limits.txt")
 GATEWAY = TABLE.parents[2] / "gateway"
 SOURCES = {"go": ("go", "*.go"), "ts": ("typescript/src", "**/*.ts")}
 # These have only formats, hashes and random names, or serve a framework through the client's public methods.
-OTHER_FILES = re.compile(r"(.*_test|xxh3|msgpack|websocket|stream_format|lineage|version|versions|slots|word|sha256|random|bytes|errors|express_session)\.(go|ts)")
+OTHER_FILES = re.compile(r"(.*_test|xxh3|msgpack|websocket|stream_format|lineage|version|versions|slots|word|sha256|random|bytes|credentials|errors|express_session)\.(go|ts)")
 # A job queue's format, and the defaults and bounds of its options. The queue's other files are checked.
 JOB_FILES = re.compile(r"job_(format|options)\.go|(layout|job_options)\.ts")
 COMMENT_OR_TEXT = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`[^`]*`|(?<=[ (!])/[^ /*](?:\\.|[^/\\\n])*/""", re.DOTALL)
