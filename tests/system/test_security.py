@@ -69,7 +69,7 @@ class SecurityTest(SystemTest):
         cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
         shop = self.add_user(cluster, "shop", "--write=app/", "--write={app/")
         self.assertEqual(cluster.http("a", "POST", "/v1/queues/app/mail", b"17").status, 201)
-        receipt = cluster.http("a", "POST", "/v1/take/app/mail").headers["Job-Receipt"]
+        receipt = cluster.http("a", "POST", "/v1/take/app/mail").headers["X-Receipt"]
         allowed, forbidden = ({"op": "put", "key": key, "value": "1"} for key in ("app/k", "other"))
         finish = {"op": "finish_job", "receipt": receipt}
         for atomic, operations in (False, [allowed, forbidden]), (True, [forbidden, allowed]), (True, [allowed, finish, forbidden]):
