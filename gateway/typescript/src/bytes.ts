@@ -3,8 +3,8 @@
 /** A string stands for its UTF-8 encoding. */
 export type Bytes = string | Uint8Array;
 
-/** Bytes that Blob, fetch and WebCrypto accept. Since TypeScript 5.7, this is Uint8Array<ArrayBuffer>. */
-export type PlainBytes = ReturnType<Uint8Array["slice"]>;
+/** Bytes that Blob, fetch and WebCrypto accept. */
+export type PlainBytes = Uint8Array<ArrayBuffer>;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -12,18 +12,10 @@ const lenientDecoder = new TextDecoder();
 /** A function takes only so many arguments. */
 const CHUNK_BYTES = 8192;
 
-interface BufferClass {
-  from(memory: ArrayBufferLike, offset: number, length: number): { toString(encoding: "base64"): string };
-  from(text: string, encoding: "base64"): Uint8Array;
-}
-
-/** Where the runtime has it, it converts base64 much faster than atob() and btoa(). */
-const { Buffer } = globalThis as { Buffer?: BufferClass };
-
 /** Throws TypeError for other types, and for text that UTF-8 cannot represent. */
 export function checkedBytes(what: string, given: unknown): Bytes {
   if (typeof given === "string") {
-    if (/\p{Surrogate}/u.test(given)) throw new TypeError(`the ${what} has an unpaired surrogate`);
+    if (!given.isWellFormed()) throw new TypeError(`the ${what} has an unpaired surrogate`);
     return given;
   }
   if (!ArrayBuffer.isView(given)) throw new TypeError(`the ${what} must be a string or a Uint8Array, not ${typeof given}`);
@@ -54,6 +46,11 @@ export function toBinary(data: Bytes): string {
   return binary;
 }
 
+/** As text, with U+FFFD for what is not UTF-8. */
+export function fromBase64Url(base64: string): string {
+  return lenientDecoder.decode(Uint8Array.fromBase64(base64, { alphabet: "base64url" }));
+}
+
 /** The text of a header in UTF-8. fetch gives one character for each byte. */
 export function headerText(binary: string): string {
   return lenientDecoder.decode(Uint8Array.from(binary, (one) => one.charCodeAt(0)));
@@ -81,20 +78,12 @@ export function jsonIn(pieces: readonly Uint8Array[]): object {
 
 /** The JSON of the field `name` for text, or of `name_b64` for bytes. */
 export function jsonField(name: string, data: Bytes): string {
-  if (typeof data === "string") return `"${name}":${JSON.stringify(data)}`;
-  const base64 = Buffer?.from(data.buffer, data.byteOffset, data.length).toString("base64") ?? btoa(toBinary(data));
-  return `"${name}_b64":"${base64}"`;
+  return typeof data === "string" ? `"${name}":${JSON.stringify(data)}` : `"${name}_b64":"${data.toBase64()}"`;
 }
 
 /** The reverse of jsonField(). */
 export function fromJsonField(text: Bytes | undefined, base64: string | undefined): Bytes | undefined {
-  if (base64 === undefined) return text;
-  // Buffer skips invalid characters, which atob() reports. The copy shares no memory with the application's Buffers.
-  if (Buffer && base64.length % 4 === 0 && !/[^A-Za-z\d+/=]|=[^=]/.test(base64)) return new Uint8Array(Buffer.from(base64, "base64"));
-  const binary = atob(base64);
-  const bytes = new Uint8Array(binary.length);
-  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
-  return bytes;
+  return base64 === undefined ? text : Uint8Array.fromBase64(base64);
 }
 
 export function percentEncoded(data: Bytes): string {

@@ -1,5 +1,4 @@
 // Random names: the keys of idempotent writes, and the ids of jobs.
-import { toBytes, toText } from "./bytes.js";
 import { afterThisTask } from "./time.js";
 
 /** A call of getRandomValues() costs a fifth of an add in a batch, so it serves the ids of many jobs. */
@@ -7,10 +6,8 @@ const DIGITS_PER_DRAW = 2048;
 /** Each process that starts from a snapshot has the snapshot's digits, so old ones are not used. */
 const DRAW_LIFE_MS = 20;
 const KEY_DIGITS = 32;
-const HEX = toBytes("0123456789abcdef");
-const digitOf = (byte: number): number => HEX[byte & 15] as number;
 /** A new array would cost more than the draw. */
-const scratch = new Uint8Array(DIGITS_PER_DRAW);
+const scratch = new Uint8Array(DIGITS_PER_DRAW / 2);
 
 let unused = "";
 let drawnAt = 0;
@@ -19,9 +16,7 @@ let keyPrefix: string | undefined;
 let keyCount = 0;
 
 function draw(count: number): string {
-  const digits = crypto.getRandomValues(scratch.subarray(0, count));
-  for (let at = 0; at < count; at++) digits[at] = digitOf(digits[at] as number);
-  return toText("value", digits);
+  return crypto.getRandomValues(scratch.subarray(0, count / 2)).toHex();
 }
 
 /** In lowercase hex. REQUIRES: at most DIGITS_PER_DRAW. */

@@ -72,9 +72,10 @@ export async function withAnySignal<T>(signals: (AbortSignal | undefined)[],
 
 /** Rejects with the signal's reason as soon as it is aborted, although `work` goes on. */
 export async function unlessAborted<T>(work: T | Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  let cancel = (): void => undefined;
+  const { promise: aborted, resolve }: PromiseWithResolvers<void> = Promise.withResolvers();
+  const cancel = onAbort(signal, resolve);
   try {
-    await Promise.race([work, new Promise<void>((resolve) => (cancel = onAbort(signal, resolve)))]);
+    await Promise.race([work, aborted]);
   } finally {
     cancel();
   }
@@ -107,8 +108,7 @@ export function afterThisTask(callback: () => void): void {
 
 /** Returns early if the signal is aborted. */
 export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  let wake = (): void => undefined;
-  const woken = new Promise<void>((resolve) => (wake = resolve));
+  const { promise: woken, resolve: wake }: PromiseWithResolvers<void> = Promise.withResolvers();
   const timer = setTimeout(wake, Math.max(0, ms));
   const spare = setTimeout === firstSetTimeout ? undefined : firstSetTimeout(wake, Math.max(0, ms));
   const cancel = onAbort(signal, wake);

@@ -1,5 +1,5 @@
 // How a queue is stored, and what its names, jobs and receipts may be. Nodes and all clients share this format.
-import { type Bytes, checkedBytes, headerText, toBytes } from "../bytes.js";
+import { type Bytes, checkedBytes, fromBase64Url, toBytes } from "../bytes.js";
 import { TooLarge } from "../errors.js";
 import { randomDigits } from "../random.js";
 import type { Sha256 } from "../sha256.js";
@@ -66,6 +66,6 @@ export function readReceipt(receipt: unknown): { tries: string; hold: string; jo
   const parts = typeof receipt === "string" && /^((?:[\w-]{4})*(?:[\w-]{2,3})?)\.([rl])\.(\d{16}-[\da-f]{24})\.(\d+-\d+)$/.exec(receipt);
   if (!parts) throw new TypeError(`expected a job or its receipt, not ${typeof receipt === "string" ? "another text" : String(receipt)}`);
   const [, queue = "", folder, name = "", version = ""] = parts;
-  const base = baseOf(headerText(atob(queue.replaceAll("-", "+").replaceAll("_", "/"))));
+  const base = baseOf(fromBase64Url(queue));
   return { tries: `${base}tries/${name}`, hold: `${base}holds/${name}`, job: `${base}${folder === "r" ? "ready" : "later"}/${name}`, version };
 }
