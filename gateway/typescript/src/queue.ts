@@ -1,5 +1,5 @@
 // A semaphore whose waiters time out only if the queue does not move.
-import { onAbort, Stopwatch } from "./time.js";
+import { onAbort, startTimer, Stopwatch } from "./time.js";
 
 const SLOW_PLACE_INTERVAL_MS = 50;
 /** A slow place goes to a new call, or to one that has waited this long. Any other would often be sent just before its caller gives up. */
@@ -32,9 +32,9 @@ export class Queue {
     const cancel = onAbort(signal, waiter);
     const isWaiting = (): boolean => this.#waiting.has(waiter) && !signal?.aborted && started().elapsedMs < limitMs;
     while (isWaiting()) {
-      const timer = setTimeout(waiter, Math.max(0, Math.min(PATIENT_MS, limitMs - started().elapsedMs)));
+      const stopTimer = startTimer(waiter, Math.max(0, Math.min(PATIENT_MS, limitMs - started().elapsedMs)));
       await new Promise<void>((resolve) => (wake = resolve));
-      clearTimeout(timer);
+      stopTimer();
       if (isWaiting() && this.#takeSlow(PATIENT_MS)) this.#waiting.delete(waiter);
     }
     cancel();

@@ -1,12 +1,12 @@
 // Notices that a node shows no sign of life.
-import { sleep, Stopwatch } from "./time.js";
+import { sleep, startTimer, Stopwatch } from "./time.js";
 import type { Incoming } from "./transport.js";
 
 /** Of all uploads together. A node may refuse a slower one. */
 export const SLOWEST_BYTES_PER_S = 64 << 10;
 
 export class Silence {
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #stopTimer: (() => void) | undefined;
   #probes: AbortController | undefined;
   #isStopped = false;
 
@@ -16,12 +16,14 @@ export class Silence {
   }
 
   reset(waitMs = 0): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     if (this.#isStopped) return;
     const due = performance.now() + waitMs + this.patienceMs;
     // A timer is late if the application has blocked the event loop. That time is not the node's: its answer may be waiting in the socket.
-    const makeUp = (): void => { this.#timer = setTimeout(this.react, Math.min(Math.max(0, performance.now() - due), this.patienceMs / 2)); };
-    this.#timer = setTimeout(makeUp, Math.max(0, waitMs + this.patienceMs));
+    const makeUp = (): void => {
+      this.#stopTimer = startTimer(this.react, Math.min(Math.max(0, performance.now() - due), this.patienceMs / 2));
+    };
+    this.#stopTimer = startTimer(makeUp, Math.max(0, waitMs + this.patienceMs));
   }
 
   /**
@@ -46,7 +48,7 @@ export class Silence {
   stop(): void {
     this.#isStopped = true;
     this.#probes?.abort();
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
   }
 }
 

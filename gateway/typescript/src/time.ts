@@ -86,6 +86,27 @@ export async function unlessAborted<T>(work: T | Promise<T>, signal: AbortSignal
 /** A test may install fake timers later, and never advance them. It may also have installed them already, and remove them later. */
 const { setTimeout: firstSetTimeout, clearTimeout: firstClearTimeout } = globalThis;
 
+/** Use it in place of setTimeout(). It calls back once, by the fake clock or the real one. Returns a function that cancels it. */
+export function startTimer(callback: () => void, ms: number): () => void {
+  if (setTimeout === firstSetTimeout) {
+    const only = setTimeout(callback, ms);
+    return () => { firstClearTimeout(only); };
+  }
+  let isPending = true;
+  const fire = (): void => {
+    if (!isPending) return;
+    cancel();
+    callback();
+  };
+  const [timer, spare] = [setTimeout(fire, ms), firstSetTimeout(fire, ms)];
+  const cancel = (): void => {
+    isPending = false;
+    clearTimeout(timer);
+    firstClearTimeout(spare);
+  };
+  return cancel;
+}
+
 const { setImmediate, clearImmediate } = globalThis as {
   setImmediate?: (callback: () => void) => { constructor?: { name: string } } | undefined;
   clearImmediate?: (immediate: unknown) => void;
@@ -109,12 +130,10 @@ export function afterThisTask(callback: () => void): void {
 /** Returns early if the signal is aborted. */
 export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   const { promise: woken, resolve: wake }: PromiseWithResolvers<void> = Promise.withResolvers();
-  const timer = setTimeout(wake, Math.max(0, ms));
-  const spare = setTimeout === firstSetTimeout ? undefined : firstSetTimeout(wake, Math.max(0, ms));
+  const stopTimer = startTimer(wake, Math.max(0, ms));
   const cancel = onAbort(signal, wake);
   await woken;
-  clearTimeout(timer);
-  if (spare !== undefined) firstClearTimeout(spare);
+  stopTimer();
   cancel();
 }
 

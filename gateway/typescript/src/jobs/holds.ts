@@ -1,5 +1,5 @@
 // Extends the holds of a worker's jobs. One timer serves them all, and also shows when the program has blocked the event loop.
-import { sleep, withAnySignal } from "../time.js";
+import { sleep, startTimer, withAnySignal } from "../time.js";
 import type { Job } from "./job.js";
 
 const EXTENSIONS_PER_HOLD = 3;
@@ -8,6 +8,8 @@ const BEATS_PER_HOLD = 20;
 interface Hold {
   /** When it began or was last extended, by performance.now(). */
   since: number;
+  /** Since then. They measure the time if a test's fake clock stands still. */
+  beats: number;
   /** How many extensions are under way. After a block, a second one follows one that may be old. */
   open: number;
   end: AbortController | undefined;
@@ -18,7 +20,7 @@ export class Holds {
   /** Their extension is still under way when the next one is due. */
   readonly #overdue = new Set<Hold>();
   readonly #beatMs: number;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #stopTimer: (() => void) | undefined;
   /** A beat that has not come by then was held back. */
   #lateAt = Infinity;
   #isCatchingUp = false;
@@ -52,8 +54,8 @@ export class Holds {
 
   add(jobs: readonly Job[]): void {
     const since = performance.now();
-    for (const job of jobs) this.#holds.set(job, { since, open: 0, end: undefined });
-    if (this.#timer === undefined) this.#setTimer();
+    for (const job of jobs) this.#holds.set(job, { since, beats: 0, open: 0, end: undefined });
+    if (this.#stopTimer === undefined) this.#setTimer();
   }
 
   remove(job: Job): void {
@@ -63,13 +65,13 @@ export class Holds {
 
   /** REQUIRES: all jobs were removed. */
   close(): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
   }
 
   #setTimer(): void {
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     const isNeeded = this.#holds.size > 0;
-    this.#timer = isNeeded ? setTimeout(() => { this.#beat(); }, this.#beatMs) : undefined;
+    this.#stopTimer = isNeeded ? startTimer(() => { this.#beat(); }, this.#beatMs) : undefined;
     this.#lateAt = isNeeded ? performance.now() + 2 * this.#beatMs : Infinity;
   }
 
@@ -80,7 +82,7 @@ export class Holds {
     if (wasBlocked && !this.#isCatchingUp) void this.#catchUp();
     const intervalMs = this.holdMs / EXTENSIONS_PER_HOLD - this.#beatMs;
     for (const [job, hold] of this.#holds) {
-      if (now - hold.since < intervalMs) continue;
+      if (Math.max(now - hold.since, hold.beats++ * this.#beatMs) < intervalMs) continue;
       if (hold.open > 0) this.#overdue.add(hold);
       else void this.#extend(job, hold);
     }
@@ -103,6 +105,7 @@ export class Holds {
 
   async #extend(job: Job, hold: Hold): Promise<void> {
     hold.since = performance.now();
+    hold.beats = 0;
     hold.open++;
     if (job.isSettled || !await this.extend(job, (hold.end ??= new AbortController()).signal)) this.remove(job);
     hold.open--;

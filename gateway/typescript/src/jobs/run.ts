@@ -1,5 +1,6 @@
 // One call of a handler: its time limit, its cancellation, and how it ends.
 import { HandlerStuck, TimeLimitExceeded } from "../errors.js";
+import { startTimer } from "../time.js";
 import type { Job } from "./job.js";
 
 export type Handler = (job: Job) => unknown;
@@ -34,7 +35,7 @@ export class Run {
   /** It replaces whatever the handler does afterwards. */
   #cancellation: Ending | undefined;
   /** For the time limit, and after a cancellation for a stuck handler. */
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #stopTimer: (() => void) | undefined;
 
   /** `onEnd` is called once. A stuck handler is still running then. */
   constructor(readonly job: Job, private readonly onEnd: (run: Run, ending: Ending) => void) {}
@@ -42,7 +43,7 @@ export class Run {
   /** Never rejects. */
   async start(handler: Handler, limitMs: number): Promise<void> {
     const deadline = limitMs < Infinity ? performance.now() + limitMs : undefined;
-    if (deadline) this.#timer = setTimeout(() => { this.#exceed(limitMs); }, limitMs);
+    if (deadline) this.#stopTimer = startTimer(() => { this.#exceed(limitMs); }, limitMs);
     let ending: Ending;
     try {
       ending = endingOf(await handler(this.job));
@@ -68,15 +69,15 @@ export class Run {
   #cancel(ending: Ending & { error: Error }, ifStuck: Ending): void {
     if (this.#cancellation ?? this.hasEnded) return;
     this.#cancellation = ending;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => { this.#end(ifStuck); }, STUCK_MS);
+    this.#stopTimer?.();
+    this.#stopTimer = startTimer(() => { this.#end(ifStuck); }, STUCK_MS);
     this.job.cancel(ending.error);
   }
 
   #end(ending: Ending): void {
     if (this.hasEnded) return;
     this.hasEnded = true;
-    clearTimeout(this.#timer);
+    this.#stopTimer?.();
     this.job.noteHandled();
     this.onEnd(this, ending);
   }

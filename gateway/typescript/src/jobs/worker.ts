@@ -2,7 +2,7 @@
 // One take waits for the free slots. Beside it, each finish asks for the jobs that replace its own.
 import { DistriKVError, InternalError, JobLost, PermanentError, UnknownOutcome } from "../errors.js";
 import { RETRY_MS } from "../lease.js";
-import { afterThisTurn, onAbort, unlessAborted } from "../time.js";
+import { afterThisTurn, onAbort, startTimer, unlessAborted } from "../time.js";
 import { stretched } from "../wait.js";
 import { jobLost } from "./batch.js";
 import { Exchange, MOST_JOBS } from "./exchange.js";
@@ -38,7 +38,7 @@ export class Worker {
   #isTaking = false;
   /** False once the grace period has ended, or the handler has proved useless. */
   #startsHandlers = true;
-  #graceTimer: ReturnType<typeof setTimeout> | undefined;
+  #stopGraceTimer: (() => void) | undefined;
   /** The error that ends the loop. */
   #failure: { error: unknown } | undefined;
   #wake = (): void => undefined;
@@ -66,7 +66,7 @@ export class Worker {
     }
     this.taker.nodes.openWaits--;
     forgetSignal();
-    clearTimeout(this.#graceTimer);
+    this.#stopGraceTimer?.();
     this.#holds.close();
     if (this.#failure) throw this.#failure.error;
   }
@@ -105,9 +105,9 @@ export class Worker {
     // A take that was just sent may already have its jobs, which would lose a try and wait for their holds to end. So it gets a moment.
     const [withdrawal, withdrawAt] = [new AbortController(), performance.now() + RETRY_MS];
     const { signal } = withdrawal;
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let stopTimer: (() => void) | undefined;
     const forgetStop = onAbort(this.#stop.signal, () => {
-      timer = setTimeout(() => { withdrawal.abort(); }, Math.max(0, withdrawAt - performance.now()));
+      stopTimer = startTimer(() => { withdrawal.abort(); }, Math.max(0, withdrawAt - performance.now()));
     });
     let jobs: Job[] = [];
     try {
@@ -117,7 +117,7 @@ export class Worker {
       if (!this.#stop.signal.aborted && !signal.aborted) this.#fail(error);
     }
     forgetStop();
-    clearTimeout(timer);
+    stopTimer?.();
     this.#isTaking = false;
     this.#receive(jobs, slots);
   }
@@ -234,10 +234,10 @@ export class Worker {
     this.#stop.abort(reason);
     for (const { job } of this.#running) job.noteStop(reason);
     if (this.settings.gracePeriodMs < Infinity) {
-      this.#graceTimer = setTimeout(() => {
+      this.#stopGraceTimer = startTimer(() => {
         this.#startsHandlers = false;
         for (const run of this.#running) run.dismiss();
-        this.#graceTimer = setTimeout(() => {
+        this.#stopGraceTimer = startTimer(() => {
           this.#end.abort(new UnknownOutcome("the worker has stopped before a node has answered, so the job may run again"));
         }, STUCK_MS + LAST_REQUEST_MS);
       }, this.settings.gracePeriodMs);
