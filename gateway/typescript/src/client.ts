@@ -4,7 +4,7 @@ import { type Bytes, checkedBytes, toText } from "./bytes.js";
 import type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.js";
 import type { Entry, Group, Listing } from "./entry.js";
 import { defaultCredentials } from "./environment.js";
-import { DistriKVError, TooLarge } from "./errors.js";
+import { TooLarge } from "./errors.js";
 import { Adds } from "./jobs/adds.js";
 import { executeAtomicallyWithJobs, executeWithJobs } from "./jobs/batch.js";
 import { listQueues, type QueueList } from "./jobs/lists.js";
@@ -21,7 +21,7 @@ import {
 import { checkedOptions, NO_OPTIONS, operationOptions } from "./options.js";
 import { reserveRequest, withReservedRequest } from "./request_limit.js";
 import { count, deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions } from "./scan.js";
-import { afterThisTask, afterThisTurn, onAbort } from "./time.js";
+import { afterThisTask, afterThisTurn } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
 import type { Version } from "./versions.js";
 import { wait, type WaitOptions, waitPrefix } from "./wait.js";
@@ -154,16 +154,9 @@ export class Client {
     return deleteAll(this.#nodes, prefix, checkedOptions("deleteAll", options));
   }
 
-  /** Connects when the first event is requested, and resumes at another node without loss. Ends with `break` or the signal. */
-  async *watch(prefixes: Bytes | readonly Bytes[], options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
-    const free = reserveRequest();
-    try {
-      yield* watch(this.#nodes, prefixes, options);
-    } catch (error) {
-      throw error instanceof DistriKVError ? this.#nodes.observer.named(error, { name: "watch", key: [prefixes].flat()[0] }, options.signal) : error;
-    } finally {
-      free();
-    }
+  /** Connects when the first event is requested, and resumes at another node without loss. Ends with `break`, `await using` or the signal. */
+  watch(prefixes: Bytes | readonly Bytes[], options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+    return watch(this.#nodes, prefixes, options);
   }
 
   /** Waits while the key has this version or, without one, while it is missing. Returns its state, also at the timeout. */
@@ -195,13 +188,13 @@ export class Client {
     return this.#nodes.observer.run({ name: "lease" }, checkedOptions("lease", options), (traced) => Lease.grant(this.#nodes, ttlMs, undefined, traced));
   }
 
-  /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. The caller must release the lock. */
+  /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. Release the lock, as with `await using`. */
   async lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
     const free = reserveRequest();
     try {
       const lock = await this.#nodes.observer.run({ name: "lock", key: checkedBytes("key", key) }, checkedOptions("lock", options),
         (traced) => Lock.acquire(this.#nodes, key, traced, this.#hasOwnConnections));
-      onAbort(lock.signal, free); // a holder follows its key
+      lock.onLoss(free); // a holder follows its key
       return lock;
     } catch (error) {
       free();

@@ -1,4 +1,5 @@
 // A lease that renews itself in the background.
+/// <reference lib="esnext.disposable" preserve="true" />
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions } from "./call.js";
 import { type DistriKVError, LeaseEnded } from "./errors.js";
@@ -75,6 +76,11 @@ export class Lease {
     this.stop();
     const call = new Call(this.#nodes, "harmless", { ...options, isUrgent: true });
     await call.run({ method: "DELETE", path: this.#path, homeSlot: parseInt(this.id) }, (reply) => reply.expect(204, 410));
+  }
+
+  /** For `await using`: revokes the lease. A failure is ignored, because the lease then expires. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (!this.signal.aborted) await this.revoke().catch(() => undefined);
   }
 
   /** @internal Stops the renewals. */

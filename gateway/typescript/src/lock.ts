@@ -175,7 +175,6 @@ export class Lock {
 
   /** @internal See Client.withLock(). */
   async runAndRelease<T>(body: (lock: Lock) => T | Promise<T>): Promise<T> {
-    this.#isLossReported = false; // the client has read the signal
     let result: T;
     let loss: unknown;
     try {
@@ -186,6 +185,20 @@ export class Lock {
     if (!loss) return result;
     const lost = new LockLost("the lock was lost before the function returned", { cause: loss });
     throw this.#nodes.observer.named(lost, { name: "lock", key: this.key });
+  }
+
+  /**
+   * For `await using`: releases the lock, and throws LockLost, as Client.withLock() does. It cannot know whether the block has thrown,
+   * so JavaScript may join both errors in a SuppressedError.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const loss = await this.#leave();
+    if (loss) throw new LockLost("the lock was lost before its block ended", { cause: loss });
+  }
+
+  /** @internal Unlike reading `signal`, this does not count as the application's knowledge of a loss. */
+  onLoss(react: () => void): void {
+    onAbort(this.#loss.signal, react);
   }
 
   /** Returns a loss that the application does not know. If the release finds the key unchanged, a late renewal has done no harm. */

@@ -5,6 +5,7 @@ import { Entry, type EntryJson, Keyed, keyOf } from "./entry.js";
 import { DistriKVError, InternalError, isTransient, Unavailable } from "./errors.js";
 import type { HttpRequest, Nodes, Reply } from "./nodes.js";
 import { checkedOptions } from "./options.js";
+import { reserveRequest } from "./request_limit.js";
 import { Silence } from "./silence.js";
 import { Backoff, checkedMs, onAbort, Stopwatch } from "./time.js";
 import { fromEtag, type Version } from "./versions.js";
@@ -63,7 +64,7 @@ interface Stream {
 }
 
 /** Yields the fields of each event. Ends when the stream ends, fails or is silent, or the signal is aborted. */
-async function* fieldsOf({ reply, silenceMs }: Stream, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
+async function* fieldsOf({ reply, silenceMs }: Stream, signal: AbortSignal): AsyncGenerator<Map<string, string>, void> {
   const close = (): void => { reply.attempt.transfer.abort(); };
   const cancel = onAbort(signal, close);
   const decoder = new TextDecoder();
@@ -114,7 +115,7 @@ function changeOf(kind: string | undefined, data = ""): MarkedChange | undefined
   }
 }
 
-function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<Stream> {
+function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal): Promise<Stream> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
     reply.expect(200);
     const silenceMs = MISSED_HEARTBEATS * Number(reply.header("X-Heartbeat-Ms")) || DEFAULT_SILENCE_MS;
@@ -169,8 +170,8 @@ class Follower {
   }
 }
 
-export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions): AsyncGenerator<WatchEvent, void> {
-  const { signal } = checkedOptions("watch", options);
+async function* follow(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions,
+  signal: AbortSignal): AsyncGenerator<WatchEvent, void> {
   const timeoutMs = checkedMs("reconnectTimeoutMs", options.reconnectTimeoutMs ?? RECONNECT_TIMEOUT_MS, 0);
   const prefix = [prefixes].flat().map((one) => checkedBytes("prefix", one));
   if (prefix.length === 0) throw new TypeError('a watch needs at least one prefix; "" means all keys');
@@ -185,17 +186,17 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
       stream = await connect(nodes, request, timeoutMs - lost.elapsedMs, signal);
       const group: WatchEvent[] = [];
       for await (const fields of fieldsOf(stream, signal)) {
-        signal?.throwIfAborted();
+        signal.throwIfAborted();
         const events = follower.take(fields, stream.reply.attempt.node, group);
         if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
         for (const event of events) {
-          signal?.throwIfAborted();
+          signal.throwIfAborted();
           yield event;
         }
       }
       throw new Unavailable("the watch has lost its connection");
     } catch (error) {
-      signal?.throwIfAborted();
+      signal.throwIfAborted();
       if (stream && error instanceof InternalError) throw error;
       if (stream) nodes.avoid(stream.reply.attempt.node);
       lost ??= new Stopwatch();
@@ -203,4 +204,31 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
     }
     await backoff.pause(signal);
   }
+}
+
+/** No caller sees it. */
+const DISPOSED = new Error("the watch was disposed");
+
+/** A generator's own disposal would wait for a pending next(), and so for the next change. This one ends that, and a loop over it. */
+export function watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions): AsyncGenerator<WatchEvent, void> {
+  const end = new AbortController();
+  const events = (async function* () {
+    const { signal } = checkedOptions("watch", options);
+    const free = reserveRequest();
+    const cancel = onAbort(signal, () => { end.abort(signal?.reason); });
+    try {
+      yield* follow(nodes, prefixes, options, end.signal);
+    } catch (error) {
+      if (error === DISPOSED) return;
+      throw error instanceof DistriKVError ? nodes.observer.named(error, { name: "watch", key: [prefixes].flat()[0] }, signal) : error;
+    } finally {
+      cancel();
+      free();
+    }
+  })();
+  events[Symbol.asyncDispose] = async () => {
+    end.abort(DISPOSED);
+    await events.return();
+  };
+  return events;
 }
