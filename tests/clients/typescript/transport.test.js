@@ -373,7 +373,7 @@ test("a value shares no memory with other data, and damaged base64 is no value",
   const node = await mockNode(t, ({ keys, response }) => response.end(JSON.stringify({ results: [{ ...found(), value_b64: keys[0] }] })));
   const client = connect({ nodes: node.url });
   assert.deepEqual(new Uint8Array((await client.getEntry("/wA=")).valueBytes.buffer), Uint8Array.of(255, 0));
-  await assert.rejects(client.getEntry("/w?="), { name: "InvalidCharacterError" });
+  await assert.rejects(client.getEntry("/w?="), { name: "SyntaxError" });
 });
 
 test("processes that seed Math.random() alike share no idempotency key", async () => {
