@@ -9,7 +9,7 @@ for (const isClockFrozen of [false, true]) {
   test(`a worker extends its holds${isClockFrozen ? ", although the clock stands still" : ""}`, async (t) => {
     const extended = Promise.withResolvers();
     const queue = newQueue(connect({ fetch(url, options) {
-      if (String(url).includes("extend")) extended.resolve();
+      if (String(url).includes("/v1/receipts/")) extended.resolve();
       return fetch(url, options);
     } }));
     await queue.add("job");
