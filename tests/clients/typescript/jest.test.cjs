@@ -26,3 +26,22 @@ test.each(["distrikv/fetch", "distrikv"])("%s reads and retries under fake timer
     jest.useRealTimers();
   }
 });
+
+test("all entry points share their classes", () => {
+  expect(require("distrikv").ConditionFailed).toBe(require("distrikv/fetch").ConditionFailed);
+});
+
+test("a worker extends its holds under fake timers", async () => {
+  const { Client } = require("distrikv");
+  const [extended, stop] = [Promise.withResolvers(), new AbortController()];
+  const spy = (target, options) => (String(target).includes("/v1/receipts/") && extended.resolve(), fetch(target, options));
+  const queue = new Client({ nodes: url, timeoutMs: 60_000, fetch: spy }).queue(`jest/${crypto.randomUUID()}`);
+  await queue.add("job");
+  jest.useFakeTimers();
+  try {
+    await queue.work(() => extended.promise.then(() => stop.abort()), { holdMs: 3000, signal: stop.signal });
+    expect(await queue.status()).toMatchObject({ ready: 0, held: 0, dead: 0 });
+  } finally {
+    jest.useRealTimers();
+  }
+});

@@ -32,6 +32,17 @@ declare const process: { argv: string[] };
 const client = new Client({ nodes: process.argv[2], timeoutMs: 60_000 });
 client.put("commonjs", "bytes").then(() => client.getEntry("commonjs")).then((entry) => new Blob([entry!.valueBytes]).text()).then(console.log);
 """
+TYPED_HANDLER = """
+import type { Client } from "distrikv/fetch";
+export async function handle(client: Client) {
+  await using lock = await client.lock("k"), lease = await client.lease(2000), watch = client.watch("");
+}
+"""
+TYPED_MAIN = """
+import { Client } from "distrikv";
+import { handle } from "./handler.cjs";
+await handle(new Client({ nodes: "/kv" }));
+"""
 EXPRESS = """
 import express from "express";
 import session from "express-session";
@@ -61,14 +72,16 @@ class Package(SystemTest):
     @classmethod
     def output(cls, *command: str | pathlib.Path, cluster: Cluster | None = None) -> str:
         nodes = [{"url": f"http://{cluster.hosts[name]}:8080", "pid": process.pid} for name, process in cluster.processes.items()] if cluster else []
-        environment = {**os.environ, "NODES": json.dumps(nodes), "NO_COLOR": "1", "PATH": f"{cls.folder}/node_modules/.bin:{PATH}",
+        environment = {**os.environ, "NODES": json.dumps(nodes), "NO_COLOR": "1",
+                       "PATH": f"{cls.folder}/sources/node_modules/.bin:{cls.folder}/node_modules/.bin:{PATH}",  # the client's own tsc
                        "DENO_DIR": f"{cls.folder}/deno", "DENO_NO_UPDATE_CHECK": "1", "DO_NOT_TRACK": "1"}
         done = subprocess.run(command, cwd=cls.folder, env=environment, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False)
         assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
         return done.stdout
 
-    def test_the_lock_file_names_no_registry(self) -> None:
-        self.assertNotIn('"resolved"', (HERE / "package-lock.json").read_text())
+    def test_the_lock_files_name_no_registry(self) -> None:
+        for folder in HERE, ROOT / "gateway/typescript":
+            self.assertNotIn('"resolved"', (folder / "package-lock.json").read_text())
 
     def test_the_sources_have_no_import_cycle(self) -> None:
         """Imports of types count too."""
@@ -89,7 +102,8 @@ class Package(SystemTest):
 
     def test_the_examples_of_the_manual_have_strict_types(self) -> None:
         (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")) + EXPRESS)
-        self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "nodenext", "manual.ts")
+        for module, resolution in ("nodenext", "nodenext"), ("esnext", "bundler"):
+            self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", module, "--moduleResolution", resolution, "manual.ts")
 
     def test_commonjs_has_the_code_and_its_types(self) -> None:
         (self.folder / "program.cts").write_text(COMMONJS)
@@ -97,6 +111,29 @@ class Package(SystemTest):
         # Node can require an ES module, but Jest cannot.
         self.assertIn("/dist/cjs/", self.output("node", "--print", "require.resolve('distrikv')"))
         self.assertEqual(self.output("node", "program.cjs", f"http://{self.shared.hosts['a']}:8080"), "bytes\n")
+
+    def test_import_and_require_give_the_same_classes(self) -> None:
+        self.output("node", "one_copy.js", cluster=self.shared)
+        self.output("node", "--no-require-module", "one_copy.js", cluster=self.shared)
+        self.output("esbuild", "one_copy.js", "--bundle", "--outfile=one_copy.bundle.cjs", "--platform=node")
+        self.output("node", "one_copy.bundle.cjs", cluster=self.shared)
+        self.output("vitest", "run", "--globals", "one_copy.test.js", cluster=self.shared)
+        # The handler is loaded while the import is under way.
+        for first, second in ("distrikv", "./one_copy_handler.cjs"), ("./one_copy_handler.cjs", "distrikv"):
+            self.output("node", "--input-type=module", "--eval", f"await Promise.all([import('{first}'), import('{second}')])")
+
+    def test_import_and_require_give_the_same_types_and_need_no_others(self) -> None:
+        project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(self.folder / "node_modules/distrikv", project / "node_modules/distrikv")
+        (project / "handler.cts").write_text(TYPED_HANDLER)
+        (project / "main.mts").write_text(TYPED_MAIN)
+        self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--target", "es2022", "--module", "node16", project / "main.mts")
+
+    def test_await_using(self) -> None:
+        self.run_with_both_entry_points("using.test.js")
+
+    def test_fake_timers(self) -> None:
+        self.run_with_both_entry_points("fake_timers.test.js")
 
     def test_the_folder_can_be_installed(self) -> None:
         self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", "from-folder", "./sources")
@@ -136,6 +173,10 @@ class Package(SystemTest):
                                    ("--platform=node --conditions=workerd", "fetch"), ("--platform=node --conditions=edge-light", "fetch")):
             self.output("esbuild", "entry.js", "--bundle", "--outfile=bundle.cjs", "--format=cjs", *options.split())
             self.assertEqual(self.output("node", "bundle.cjs", cluster=self.shared), f"{transport}\n", options)
+
+    def test_an_es_module_bundle_needs_only_ws_outside(self) -> None:
+        self.output("esbuild", "entry.js", "--bundle", "--outfile=bundle.mjs", "--format=esm", "--platform=node", "--external:ws")
+        self.assertEqual(self.output("node", "bundle.mjs", cluster=self.shared), "node:http\n")
 
     def test_processes_from_one_snapshot_share_no_idempotency_key(self) -> None:
         self.output("esbuild", "snapshot.js", "--bundle", "--outfile=snapshot.cjs", "--platform=node")
@@ -181,19 +222,22 @@ class Package(SystemTest):
     def test_deno(self) -> None:
         self.require("deno")
         self.output("deno", "run", "--allow-net", "--allow-env", "--no-lock", "runtime.js", cluster=self.shared)
+        self.output("deno", "run", "--allow-net", "--allow-env", "--allow-read", "--no-lock", "one_copy.js", cluster=self.shared)
         self.assertEqual(self.output("deno", "run", "--allow-net", "--allow-env", "--no-lock", "entry.js", cluster=self.shared), "fetch\n")
 
     def test_bun(self) -> None:
         self.require("bun")
         self.assertEqual(self.output("bun", "entry.js", cluster=self.shared), "fetch\n")
         self.output("bun", "runtime.js", cluster=self.shared)
+        self.output("bun", "one_copy.js", cluster=self.shared)
         self.output("bun", "node_in_bun.js", cluster=self.shared)
         self.output("env", "BUN_CONFIG_MAX_HTTP_REQUESTS=1000", "bun", "runtime.js", cluster=self.shared)
 
     def test_jest(self) -> None:
         settings = {"testMatch": ["<rootDir>/jest.test.cjs"], "transform": {}, "modulePathIgnorePatterns": ["<rootDir>/sources"],
                     "cacheDirectory": "<rootDir>/cache", "testTimeout": 120_000, "watchman": False}
-        self.output("jest", "--runInBand", f"--config={json.dumps(settings)}", cluster=self.shared)
+        for options in "", "--experimental-vm-modules":
+            self.output("env", f"NODE_OPTIONS={options}", "jest", "--runInBand", f"--config={json.dumps(settings)}", cluster=self.shared)
 
     def test_a_failover(self) -> None:
         for entry_point in ENTRY_POINTS:

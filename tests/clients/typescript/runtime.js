@@ -34,6 +34,12 @@ for (const round of [1, 2]) {
   assert.equal(await lock.release(), true);
 }
 
+{
+  await using lock = await client.lock(`${prefix}using`), lease = await client.lease(15_000), changes = client.watch(prefix);
+  assert.deepEqual([lock.held(), lease.alive(), (await changes.next()).value.kind], [true, true, "open"]);
+}
+assert.equal(await client.get(`${prefix}using`), undefined);
+
 // A worker's open take ends with its signal, or the process would not exit.
 const [queue, stop] = [client.queue(`${prefix}jobs`), new AbortController()];
 await queue.add(Uint8Array.of(255, 0), { idempotencyKey: prefix });

@@ -41,7 +41,7 @@ export function noteUnanswered(socket: Socket | null | undefined): void {
 /** Closes the idle connections that lead where `silent` does, because a retry would take one of those. */
 export function closeIdleLike(silent: Socket | null, hostname: string, agent: Agent): void {
   if (!silent || !sharedNames.has(hostname)) return;
-  for (const idle of Object.values(agent.freeSockets ?? {}).flatMap((sockets) => sockets ?? [])) {
+  for (const idle of Object.values((agent as Partial<Agent>).freeSockets ?? {}).flatMap((sockets) => sockets ?? [])) {
     if (idle.remoteAddress === silent.remoteAddress && idle.remotePort === silent.remotePort) idle.destroy();
   }
 }

@@ -32,7 +32,7 @@ export function agentFor(isSecure: boolean, given: http.Agent | undefined): http
 }
 
 /** An agent with its own createConnection() may add a lookup unless there is one, as cacheable-lookup does. */
-export function lookupFor({ createConnection }: http.Agent): { lookup?: LookupFunction } {
+export function lookupFor({ createConnection }: { createConnection?: unknown }): { lookup?: LookupFunction } {
   return createConnection === httpAgent.createConnection || createConnection === httpsAgent.createConnection ? { lookup } : {};
 }
 
