@@ -19,6 +19,11 @@ export interface SessionStoreOptions {
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
 
+/** The types of express-session deprecate `expires` for applications, but a store needs it. */
+interface Expiring {
+  cookie?: { expires?: Date | null | undefined };
+}
+
 const DEFAULT_PREFIX = "express-session/";
 const DEFAULT_TTL_MS = 86_400_000;
 /** Nodes take a longer TTL for a timestamp, but a cookie that should last for ever may ask for one. */
@@ -32,7 +37,7 @@ function report<T>(callback: Callback<T> | undefined, work: () => Promise<T>): v
 /** A touch changes only the key's TTL. With the expiry that is stored in the cookie, a later save would end the session too early. */
 function sessionOf({ value, ttlMs }: Entry): SessionData {
   const session = parsedJson(value) as SessionData;
-  const { cookie } = session as Partial<SessionData>;
+  const { cookie } = session as Expiring;
   if (cookie?.expires && ttlMs !== undefined) cookie.expires = new Date(Date.now() + ttlMs);
   return session;
 }
@@ -122,7 +127,7 @@ export class SessionStore extends Store {
   }
 
   /** Calls `keep` with the time that the session has left, or deletes it if there is none. */
-  async #write(id: string, { cookie }: Partial<SessionData>, keep: (key: string, ttlMs: number) => Promise<unknown>): Promise<void> {
+  async #write(id: string, { cookie }: Expiring, keep: (key: string, ttlMs: number) => Promise<unknown>): Promise<void> {
     const ttlMs = cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
     await (ttlMs <= 0 ? this.#client.delete(this.#prefix + id) : keep(this.#prefix + id, Math.min(ttlMs, LONGEST_TTL_MS)));
   }
