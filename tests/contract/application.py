@@ -6,7 +6,10 @@ import json
 import subprocess
 import threading
 from collections.abc import Iterable, Mapping, Sequence
+from typing import IO
 
+from call_record import CallRecord
+from failure import Failure
 from nodes import PATIENCE_S, Command, report_crash
 
 
@@ -34,6 +37,8 @@ class Call:
     value: str = ""
     error: str | None = None
     requests: int = 0  # the plain requests for keys that a program of Go or TypeScript has begun during this call
+    failure: Failure | None = None  # only in the part `interface`
+    records: Sequence[CallRecord] = ()  # likewise: what the hook got in the caller's context, before the call returned
     ended: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
 
     def succeeds(self) -> bool:
@@ -51,8 +56,8 @@ class Call:
 
 
 class Application:
-    def __init__(self, command: Command, environment: Mapping[str, str]) -> None:
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
+    def __init__(self, command: Command, environment: Mapping[str, str], log: IO[bytes] | None = None) -> None:
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment)
         self.stream_calls = 0  # see Call.used_stream
         self._ids = itertools.count()
         self._open: dict[int, Call] = {}
@@ -94,5 +99,7 @@ class Application:
                 answer = json.loads(line)
                 call = self._open.pop(answer["id"])
                 call.value, call.error, call.requests = answer.get("value", ""), answer.get("error"), answer.get("requests", 0)
+                call.failure = Failure(**answer["failure"]) if "failure" in answer else None
+                call.records = [CallRecord(**record) for record in answer.get("records", ())]
                 self.stream_calls += call.verb in ("get", "put", "increment") and call.error is None and answer.get("requests") == 0
                 call.ended.set()

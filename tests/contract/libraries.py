@@ -57,10 +57,10 @@ def typescript(name: str, checkout: pathlib.Path) -> Command:
 
 
 @functools.cache
-def go(checkout: pathlib.Path, source: pathlib.Path = DRIVERS / "driver.go") -> Command:
+def go(checkout: pathlib.Path, source: pathlib.Path = DRIVERS / "driver.go", *further: pathlib.Path) -> Command:
     driver = checkout / f"build/go/contract-{source.stem}"
     driver.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["flock", driver.with_name("lock"), "go", "build", "-o", driver, source],
+    subprocess.run(["flock", driver.with_name("lock"), "go", "build", "-o", driver, source, *further],
                    cwd=checkout / "gateway/go", env=os.environ | go_door.GO_SETTINGS, check=True)
     return [driver]
 

@@ -14,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
 
 import call_scenarios  # noqa: E402
+import interface_scenarios  # noqa: E402
 import scenarios  # noqa: E402
 import worker_scenarios  # noqa: E402
 from comparison import Comparison, ComparisonOverHttp  # noqa: E402
@@ -23,6 +24,8 @@ from traffic import SlowTraffic, Traffic  # noqa: E402
 from worker_process import LANGUAGES  # noqa: E402
 from worker_test import SideBySide, WorkerTest  # noqa: E402
 
+# The parts whose scenarios run side by side, and choose their own mode.
+GROUPS = {"workers": worker_scenarios.GROUPS, "interface": interface_scenarios.GROUPS}
 MODES = "plain", "secure"
 IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
 CALLS_IN_CI = {"plain": "fallback", "secure": "go_to_their_primary"}
@@ -45,9 +48,11 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
         yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
 
 
-def worker_tests_of(language: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
+def side_by_side_tests_of(part: str, language: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
+    if part == "interface" and language == "cli":
+        return
     attributes = {"__module__": language.replace("-", "_"), "language": language, "checkout": checkout}
-    for group in worker_scenarios.GROUPS:
+    for group in GROUPS[part]:
         case = unittest.skipIf(LANGUAGES[language], LANGUAGES[language])(type(group.__name__, (group,), attributes))
         yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
 
@@ -65,9 +70,9 @@ def main() -> bool:
     parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names of the tests")
     parser.add_argument("--client", action="append", choices=[*(library.title for library in LIBRARIES), "cli"], help="may be repeated")
     parser.add_argument("--mode", choices=MODES)
-    parser.add_argument("--part", choices=("ci", "rest", "calls", "comparison", "traffic", "slow_traffic", "workers"),
+    parser.add_argument("--part", choices=("ci", "rest", "calls", "comparison", "traffic", "slow_traffic", *GROUPS),
                         help="the scenarios that CI runs, the others, those of routing and the stream, "
-                             "a part of the comparison with released clients, or the workers' rules")
+                             "a part of the comparison with released clients, the workers' rules, or the libraries' interface")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
     parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()
@@ -76,9 +81,10 @@ def main() -> bool:
              for mode in MODES if options.mode in (None, mode)
              for test in tests_of(library, mode, checkout)
              if re.search(options.scenario, test.id()) and options.part in (None, part_of(test, mode))]
-    if options.part in (None, "workers") and options.mode != "secure":
-        tests += [test for language in LANGUAGES if not options.client or language in options.client
-                  for test in worker_tests_of(language, checkout) if re.search(options.scenario, test.id())]
+    if options.mode != "secure":
+        tests += [test for part in GROUPS if options.part in (None, part)
+                  for language in LANGUAGES if not options.client or language in options.client
+                  for test in side_by_side_tests_of(part, language, checkout) if re.search(options.scenario, test.id())]
     if options.k:
         tests = [test for test in tests if any(fnmatch.fnmatchcase(test.id(), pattern) for pattern in options.k)]
     if not tests:

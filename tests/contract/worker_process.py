@@ -33,6 +33,7 @@ class Event:
     size: int = 0
     content_type: str = ""
     text: str = ""  # of an error
+    tenant: str = ""  # in the handler's context at its start
 
 
 def program_of(language: str, checkout: pathlib.Path = ROOT) -> Command:

@@ -25,6 +25,11 @@ class WorkerTest(ContractTest, QueueFaultTest):
     language: str
     secure = False
 
+    @classmethod
+    def build(cls) -> None:
+        """Compiles the programs before any node runs."""
+        program_of(cls.language, cls.checkout)
+
     def setUp(self) -> None:
         self.workers: list[WorkerProcess] = []
 
@@ -118,8 +123,8 @@ class SideBySide(unittest.TestSuite):
                 verdict = "skipped" if own.skipped else "ok" if own.wasSuccessful() else "FAIL"
                 result.stream.writeln(f"{test.id()} ... {verdict} ({time.monotonic() - began:.1f} s)")
 
-        for language, checkout in {(test.language, test.checkout) for test in self if not getattr(test, "__unittest_skip__", False)}:
-            program_of(language, checkout)
+        for case in {type(test) for test in self if not getattr(test, "__unittest_skip__", False)}:
+            case.build()
         with concurrent.futures.ThreadPoolExecutor(SCENARIOS_AT_ONCE) as pool:
             list(pool.map(run_one, self))
         return result

@@ -37,12 +37,17 @@ var settings struct {
 	TTLMs          time.Duration `json:"ttl_ms"`
 	DisablesStream bool          `json:"disables_stream"`
 	CountsRequests bool          `json:"counts_requests"`
+	Interface      bool
 }
 
 var (
 	locks    sync.Map
 	requests atomic.Int64 // the plain ones of all calls
 	base     = context.Background()
+	// interface.go replaces it, and adds fields to the call's line.
+	perform = func(ctx context.Context, c call, client *distrikv.Client, line map[string]any) (distrikv.Entry, error) {
+		return c.run(ctx, client)
+	}
 )
 
 func check(err error) {
@@ -67,7 +72,10 @@ func main() {
 	if settings.CountsRequests { // the released client shares no batch between traced calls
 		base = httptrace.WithClientTrace(base, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { requests.Add(1) }})
 	}
-	clients := []*distrikv.Client{settings.newClient()}
+	clients := []*distrikv.Client{nil}
+	if !settings.Interface {
+		clients[0] = settings.newClient()
+	}
 	for _, further := range settings.Further {
 		clients = append(clients, further.newClient())
 	}
@@ -96,8 +104,9 @@ func (c call) report(client *distrikv.Client) {
 	ctx, cancel := c.context()
 	defer cancel()
 	before := requests.Load()
-	entry, err := c.run(ctx, client)
-	line := map[string]any{"id": c.ID, "value": string(entry.Value)}
+	line := map[string]any{"id": c.ID}
+	entry, err := perform(ctx, c, client, line)
+	line["value"] = string(entry.Value)
 	if settings.CountsRequests {
 		line["requests"] = requests.Load() - before
 	}

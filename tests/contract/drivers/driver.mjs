@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import { createInterface } from "node:readline";
+import { extend } from "./interface.mjs";
 
 const kv = await import(process.argv[2]);
 const settings = JSON.parse(process.argv[3]);
@@ -23,7 +24,7 @@ function newClient(own) {
   });
 }
 
-const clients = [settings, ...settings.further].map(newClient);
+const clients = settings.interface ? [] : [settings, ...settings.further].map(newClient);
 const locks = new Map();
 
 const VERBS = {
@@ -42,15 +43,18 @@ const VERBS = {
   release: (_, key) => locks.get(key).release(),
 };
 
+const observe = settings.interface ? extend(kv, clients, VERBS) : undefined;
+
 async function run({ id, client, verb, key, deadline_ms: deadlineMs, ...rest }) {
   const signal = deadlineMs ? AbortSignal.timeout(deadlineMs) : undefined;
   const before = requests;
+  const details = observe?.();
   try {
     const value = await VERBS[verb](clients[client], key, signal, rest);
-    console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "", requests: requests - before }));
+    console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "", requests: requests - before, ...details?.() }));
   } catch (error) {
-    if (!(error instanceof kv.DistriKVError) && error !== signal?.reason) throw error;
-    console.log(JSON.stringify({ id, error: `${error.code}: ${error.message}` }));
+    if (!details && !(error instanceof kv.DistriKVError) && error !== signal?.reason) throw error;
+    console.log(JSON.stringify({ id, error: `${error.code}: ${error.message}`, ...details?.(error) }));
   }
 }
 

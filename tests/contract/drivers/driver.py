@@ -11,24 +11,34 @@ import threading
 from typing import Any
 
 import distrikv
+import interface
 
 Call = dict[str, Any]
 SETTINGS = json.loads(sys.argv[2])
+IS_EXTENDED = SETTINGS.get("interface", False)
+ERRORS = Exception if IS_EXTENDED else (distrikv.DistriKVError, TimeoutError)
 locks: dict[str, Any] = {}
+output = threading.Lock()
 
 
 def connect(kind: type) -> Any:
+    if IS_EXTENDED:
+        return interface.Extension(kind)
     return kind(SETTINGS["rpc"], SETTINGS["timeout_ms"] / 1000 or None, exactly_once=True, credentials=SETTINGS["credentials"])
 
 
 def report(call: Call, result: Any) -> None:
     value = getattr(result, "value", result)
     line = {"error": repr(result)} if isinstance(result, Exception) else {"value": value.decode() if isinstance(value, bytes) else ""}
-    os.write(1, f"{json.dumps({'id': call['id'], **line})}\n".encode())
+    details = interface.details(result) if IS_EXTENDED else {}
+    with output:
+        os.write(1, f"{json.dumps({'id': call['id'], **line, **details})}\n".encode())
 
 
 def begin(client: Any, call: Call, timeout_s: float | None) -> Any:
     key = call["key"]
+    if IS_EXTENDED and call["verb"] in interface.VERBS:
+        return client.begin(call)
     return {"get": lambda: client.get(key), "get_replica": lambda: client.get(key, True), "increment": lambda: client.increment(key),
             "put": lambda: client.put(key, call["data"], lease=call["lease"] or None),
             "wait": lambda: client.wait(key), "lock": lambda: client.lock(key, ttl=SETTINGS["ttl_ms"] / 1000, timeout=timeout_s),
@@ -54,7 +64,7 @@ def run_in_thread(client: distrikv.Client, call: Call) -> None:
                 report(call, next(event for event in events if event.kind == "put"))
         else:
             report(call, keep(call, begin(client, call, call["deadline_ms"] / 1000 or None)))
-    except distrikv.DistriKVError as error:
+    except ERRORS as error:
         report(call, error)
 
 
@@ -71,7 +81,7 @@ async def run_in_task(client: distrikv.AsyncClient, call: Call) -> None:
     try:
         async with asyncio.timeout(call["deadline_ms"] / 1000 or None):
             report(call, await outcome(client, call))
-    except (distrikv.DistriKVError, TimeoutError) as error:
+    except ERRORS as error:
         report(call, error)
 
 

@@ -30,6 +30,8 @@ var settings struct {
 	PauseMs      *time.Duration `json:"pause_ms"`
 }
 
+type tenantKey struct{}
+
 func check(err error) {
 	if errors.Is(err, distrikv.ErrHandlerStuck) {
 		log.Fatal("HandlerStuck: ", err)
@@ -68,6 +70,7 @@ func runStep(ctx context.Context, job *distrikv.Job, verb, text string) error {
 		}
 	case "sleep", "block":
 		time.Sleep(duration)
+	case "tenant": // a handler cannot change its context
 	case "crash":
 		return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	case "extend":
@@ -96,7 +99,7 @@ func handle(ctx context.Context, job *distrikv.Job) error {
 	words := wordsOf(job)
 	tell := func(event string) {
 		report(map[string]any{"event": event, "job": words[0], "try_number": job.Try, "cancelled": ctx.Err() != nil,
-			"size": len(job.Value), "content_type": job.ContentType})
+			"size": len(job.Value), "content_type": job.ContentType, "tenant": ctx.Value(tenantKey{})})
 	}
 	tell("start")
 	for _, step := range words[1:] {
@@ -138,7 +141,7 @@ func options() []distrikv.Option {
 }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.WithValue(context.Background(), tenantKey{}, "work"), syscall.SIGTERM)
 	defer stop()
 	check(json.Unmarshal([]byte(os.Args[1]), &settings))
 	client, err := distrikv.New(distrikv.Config{Nodes: settings.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond})

@@ -1,4 +1,5 @@
 // Queue.work() of either entry point: worker.mjs MODULE SETTINGS. ../README.md has the steps and the events.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { existsSync, writeFileSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
@@ -6,6 +7,7 @@ import { runInNewContext } from "node:vm";
 const POLL_MS = 20;
 const kv = await import(process.argv[2]);
 const settings = JSON.parse(process.argv[3]);
+const tenant = new AsyncLocalStorage();
 
 function report(event, fields) {
   writeSync(1, `${JSON.stringify({ event, ...fields })}\n`);
@@ -36,6 +38,7 @@ const STEPS = {
   },
   sleep: (_, ms) => sleep(Number(ms)),
   block: (_, ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(ms)),
+  tenant: (_, name) => tenant.enterWith(name),
   crash: () => process.kill(process.pid, "SIGKILL"),
   extend: (job, ms) => job.extend(Number(ms)),
   finish: (job, key) => job.finish([kv.op.increment(key, 1)]),
@@ -50,7 +53,7 @@ const STEPS = {
 async function handle(job) {
   const [name, ...steps] = wordsOf(job);
   const tell = (event, fields) => report(event, { job: name, try_number: job.attempt, cancelled: job.signal.aborted, ...fields });
-  tell("start", { size: job.valueBytes.length, content_type: job.contentType ?? "" });
+  tell("start", { size: job.valueBytes.length, content_type: job.contentType ?? "", tenant: tenant.getStore() });
   for (const step of steps) {
     const [verb, text] = step.split("=");
     if (verb === "return") return RESULTS[text]();
@@ -69,7 +72,9 @@ function blockInEachTurn() {
 
 const stop = new AbortController();
 process.on("SIGTERM", () => stop.abort());
-const client = new kv.Client({ nodes: settings.urls, timeoutMs: settings.timeout_ms, token: settings.token || undefined });
+const token = settings.has_token_function ? () => (tenant.getStore() === "work" ? settings.token : "of-another-tenant") : settings.token;
+const client = new kv.Client({ nodes: settings.urls, timeoutMs: settings.timeout_ms, token: token || undefined });
+tenant.enterWith("work");
 if (settings.busy_ms) {
   await client.queue(settings.queue).status(); // connecting takes many turns
   blockInEachTurn();

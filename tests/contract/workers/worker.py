@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import contextvars
 import inspect
 import json
 import os
@@ -19,6 +20,7 @@ import distrikv
 
 HAS_THREADS, SETTINGS = sys.argv[1] == "threads", json.loads(sys.argv[2])
 POLL_S = 0.02
+tenant = contextvars.ContextVar("tenant", default="")
 
 
 def report(event: str, **fields: Any) -> None:
@@ -68,14 +70,14 @@ class Run:
             raise asyncio.CancelledError
         if verb in ("fail", "abort", "permanent"):
             raise (distrikv.PermanentError if verb == "permanent" else ValueError)(text)
-        return {"open": lambda: pathlib.Path(text).touch(), "await": lambda: self.wait_for(text),
+        return {"open": lambda: pathlib.Path(text).touch(), "await": lambda: self.wait_for(text), "tenant": lambda: tenant.set(text),
                 "sleep": lambda: self.sleep(int(text) / 1000), "block": lambda: time.sleep(int(text) / 1000),
                 "crash": lambda: os.kill(os.getpid(), signal.SIGKILL), "extend": lambda: job.extend(int(text) / 1000),
                 "finish": lambda: job.finish([distrikv.increment(text)]), "give-back": lambda: job.give_back(int(text) / 1000),
                 "snooze": lambda: job.snooze(int(text) / 1000), "set-aside": lambda: job.set_aside(text)}[verb]()
 
     async def run(self) -> Any:
-        self.report("start", size=len(self.job.value), content_type=self.job.content_type or "")
+        self.report("start", size=len(self.job.value), content_type=self.job.content_type or "", tenant=tenant.get())
         for step in self.steps:
             verb, _, text = step.partition("=")
             if verb == "return":
@@ -107,6 +109,7 @@ def work(client: Any, handler: Any, stop: Any) -> Any:
     names = {"hold": "hold_ms", "first_pause": "pause_ms", "longest_pause": "pause_ms", "time_limit": "time_limit_ms", "grace_period": "grace_ms"}
     options = {option: SETTINGS[name] / 1000 for option, name in names.items() if name in SETTINGS}
     options |= {option: SETTINGS[name] for option, name in {"concurrency": "slots", "tries": "tries"}.items() if name in SETTINGS}
+    tenant.set("work")
     return client.queue(SETTINGS["queue"]).work(
         generator if SETTINGS.get("is_generator") else handler, stop=stop, **options,
         on_error=lambda job, error: report("error", job=words_of(job)[0] if job else "", text=repr(error)[:300]))
