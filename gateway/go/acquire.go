@@ -25,21 +25,24 @@ func LockValue(value []byte) Option {
 // Lock waits for the lock, in order of arrival and through outages, as [Client.Wait] does. The context applies only to
 // the wait: the caller must call [Lock.Unlock]. It takes [LockValue], and the [TTL] of its lease, by default 15 seconds.
 func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
+	ctx, s := c.begin(ctx, lockCall, key)
 	for {
 		lock, err := c.acquire(ctx, key, lockSlice, opts)
 		// A waiter whose lease has ended, as after a pause, queues again with a new one.
 		if !isAny(err, ErrLeaseEnded) && !c.outlasts(ctx, err) {
-			return lock, err
+			return lock, s.end(err)
 		}
 		if !sleep(ctx, retryPause) {
-			return nil, interrupted(ctx.Err(), err)
+			return nil, s.end(interrupted(ctx.Err(), err))
 		}
 	}
 }
 
 // TryLock is like [Client.Lock], but returns ErrConditionFailed if the lock is taken.
 func (c *Client) TryLock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
-	return c.acquire(ctx, key, 0, opts)
+	ctx, s := c.begin(ctx, lockCall, key)
+	lock, err := c.acquire(ctx, key, 0, opts)
+	return lock, s.end(err)
 }
 
 // WithLock waits for the lock, runs fn, and releases the lock. The context of fn ends with ctx, or when the lock is lost.
@@ -97,7 +100,9 @@ func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, o
 	if lease.ctx.Err() != nil {
 		err = notRenewed()
 	}
-	_ = lease.Revoke(ctx) // The put may still succeed (rule K2). If this fails too, the lease expires.
+	lease.stop()
+	// The put may still succeed (rule K2). If this fails too, the lease expires.
+	_ = cleanUp(ctx, func() error { return lease.revoke(context.Background()) })
 	return nil, err
 }
 
@@ -138,7 +143,7 @@ func (c *Client) sendWaitingPut(ctx context.Context, put *Op, r request) (Result
 	go func() {
 		o := &options{pool: waitPool, timeout: smaller(c.config.Timeout, lockSlice)}
 		for r.wait > 0 && sleep(waiting, c.stretched(keySlice)) {
-			if key, err := c.do(waiting, OpGet(put.key), o); err == nil && (key.Missing || key.Lease == put.options.lease) {
+			if key, err := c.do(withoutRecord(waiting), OpGet(put.key), o); err == nil && (key.Missing || key.Lease == put.options.lease) {
 				seen <- key
 				stop()
 			}

@@ -118,6 +118,20 @@ func resetOnClose(conn net.Conn) {
 	_ = rawOf(conn).(*net.TCPConn).SetLinger(0) // it fails only if the connection is closed
 }
 
+// closeWrite returns false if the attempt has no connection yet. It needs the client's own transport.
+func (a *attempt) closeWrite() bool {
+	conn := a.conn.Load()
+	if conn == nil {
+		return false
+	}
+	// These fail only if the connection is closed, which ends the attempt too.
+	if secure, ok := (*conn).(*tls.Conn); ok {
+		_ = secure.CloseWrite()
+	}
+	_ = rawOf(*conn).(*net.TCPConn).CloseWrite()
+	return true
+}
+
 func rawOf(conn net.Conn) net.Conn {
 	if secure, ok := conn.(*tls.Conn); ok {
 		return secure.NetConn()

@@ -13,20 +13,29 @@ const keysPerRequest = 1000
 // failure among them. It takes [FromReplica], [InSession] and [IdempotencyKey]. A check beside a write needs [Client.Atomic]:
 // here nothing runs, and the error is [ErrBadRequest].
 func (c *Client) Batch(ctx context.Context, ops []Op, opts ...Option) ([]Result, error) {
+	ctx, s := c.begin(ctx, batchCall, firstSubject(ops))
 	o, err := parseOptions("Batch", readKinds|writeKinds, opts)
 	if err == nil && contains(ops, checkOp) && hasWrite(ops) {
 		err = newError(ErrBadRequest, "a check stops the writes beside it only in an atomic batch; use Atomic, or send the check separately")
 	}
 	if err != nil || len(ops) == 0 {
-		return newBatchProgress(ops).finish(false, err), err
+		err = named(err, s.operation, s.key)
+		return newBatchProgress(ops).finish(false, err), s.end(err)
 	}
 	results := c.batch(ctx, ops, o)
 	for i := range results {
 		if results[i].Err != nil {
-			return results, results[i].Err
+			return results, s.endKeepingName(results[i].Err)
 		}
 	}
-	return results, nil
+	return results, s.end(nil)
+}
+
+func firstSubject(ops []Op) string {
+	if len(ops) == 0 {
+		return ""
+	}
+	return ops[0].subject()
 }
 
 func hasWrite(ops []Op) bool {
@@ -41,19 +50,34 @@ func hasWrite(ops []Op) bool {
 // Atomic runs all operations or none, on any keys. If one fails, [Error.Index] names it. It takes the options of
 // [Client.Batch]. A batch with both gets and writes cannot be idempotent, so it is not resent once it may have arrived.
 func (c *Client) Atomic(ctx context.Context, ops []Op, opts ...Option) ([]Result, error) {
+	ctx, s := c.begin(ctx, atomicCall, firstSubject(ops))
 	o, err := parseOptions("Atomic", readKinds|writeKinds, opts)
 	if err != nil {
-		return nil, err
+		return nil, s.end(err)
 	}
-	return c.atomic(ctx, ops, o, c.writesOnce(o))
+	results, err := c.atomic(ctx, ops, o, c.writesOnce(o))
+	return results, s.endKeepingName(err)
 }
 
 // GetMany reads any number of keys, not atomically. The map lacks the missing ones. It takes the options of [Client.Get].
 func (c *Client) GetMany(ctx context.Context, keys []string, opts ...Option) (map[string]Entry, error) {
+	ctx, s := c.begin(ctx, batchCall, firstKey(keys))
 	o, err := parseOptions("GetMany", readKinds, opts)
 	if err != nil {
-		return nil, err
+		return nil, s.end(err)
 	}
+	entries, err := c.getMany(ctx, keys, o)
+	return entries, s.endKeepingName(err)
+}
+
+func firstKey(keys []string) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	return keys[0]
+}
+
+func (c *Client) getMany(ctx context.Context, keys []string, o *options) (map[string]Entry, error) {
 	entries, queue := make(map[string]Entry, len(keys)), make([]Op, len(keys))
 	for i, key := range keys {
 		queue[i] = OpGet(key)
@@ -117,12 +141,24 @@ func (c *Client) batchJSON(ops []Op, o *options, isAtomic bool) string {
 
 func readResults(r *reply, ops []Op) ([]Result, error) {
 	if r.stream != nil {
+		for i := range r.decoded.results {
+			if err := r.decoded.results[i].Err; isAny(err, ErrForbidden) { // then nothing has run, even in a batch that is not atomic
+				return nil, failedAt(err, ops, i)
+			}
+		}
+		if len(ops) == 1 && isAny(r.decoded.refusal, ErrForbidden) {
+			return nil, failedAt(r.decoded.refusal, ops, 0)
+		}
 		return r.decoded.results, r.decoded.refusal
 	}
 	body := struct {
 		Results []resultJSON `json:"results"`
 	}{make([]resultJSON, 0, len(ops))}
 	if json.Unmarshal(r.content, &body) != nil || len(body.Results) != len(ops) {
+		var refusal struct{ Error struct{ Operation *uint } }
+		if json.Unmarshal(r.content, &refusal) == nil && refusal.Error.Operation != nil && *refusal.Error.Operation < uint(len(ops)) {
+			return nil, failedAt(r.failure(), ops, int(*refusal.Error.Operation))
+		}
 		return nil, r.failure()
 	}
 	results := make([]Result, len(ops))
@@ -130,6 +166,13 @@ func readResults(r *reply, ops []Op) ([]Result, error) {
 		results[i] = ops[i].toResult(&body.Results[i])
 	}
 	return results, nil
+}
+
+// failedAt takes a new *Error, and names the operation that has failed the whole batch.
+func failedAt(err error, ops []Op, index int) error {
+	failure := err.(*Error)
+	failure.Index, failure.operation, failure.Key = index, ops[index].operation(), ops[index].subject()
+	return failure
 }
 
 func (c *Client) atomic(ctx context.Context, ops []Op, o *options, exactlyOnce bool) ([]Result, error) {
@@ -145,7 +188,7 @@ func (c *Client) atomic(ctx context.Context, ops []Op, o *options, exactlyOnce b
 		if results, err = readResults(answer, ops); err != nil {
 			return err
 		}
-		return atomicFailure(results)
+		return atomicFailure(results, ops)
 	})
 	if err != nil {
 		return nil, err
@@ -154,7 +197,7 @@ func (c *Client) atomic(ctx context.Context, ops []Op, o *options, exactlyOnce b
 }
 
 // atomicFailure finds the operation that has aborted the others. A batch that fails as a whole repeats its error in every result.
-func atomicFailure(results []Result) error {
+func atomicFailure(results []Result, ops []Op) error {
 	var cause *Error
 	index, aborted := 0, false
 	for i := range results {
@@ -170,7 +213,7 @@ func atomicFailure(results []Result) error {
 	case cause == nil:
 		return nil
 	case aborted || len(results) == 1:
-		cause.Index = index
+		return failedAt(cause, ops, index)
 	}
 	return cause
 }

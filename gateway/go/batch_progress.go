@@ -51,15 +51,15 @@ func (p batchProgress) isSettled() bool {
 // finish takes the outcome of the call.
 func (p batchProgress) finish(callInDoubt bool, callErr error) []Result {
 	for i := range p.ops {
-		if p.settled[i] {
-			continue
+		op, err := &p.ops[i], p.results[i].Err
+		if !p.settled[i] {
+			if err == nil || isTransient(err) && isInterruption(callErr) {
+				err = callErr
+			}
+			mayHaveWritten := (callInDoubt || p.inDoubt[i]) && op.typ.isWrite
+			p.results[i], err = Result{Entry: Entry{Key: op.key}}, finalError(err, mayHaveWritten)
 		}
-		err := p.results[i].Err
-		if err == nil || isTransient(err) && isInterruption(callErr) {
-			err = callErr
-		}
-		mayHaveWritten := (callInDoubt || p.inDoubt[i]) && p.ops[i].typ.isWrite
-		p.results[i] = Result{Entry: Entry{Key: p.ops[i].key}, Err: finalError(err, mayHaveWritten)}
+		p.results[i].Err = namedIfUnknown(err, op.operation(), op.subject())
 	}
 	return p.results
 }

@@ -2,6 +2,7 @@ package distrikv
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 )
@@ -29,6 +30,7 @@ const (
 type call struct {
 	request
 	client    *Client
+	record    *callRecord // nil without a hook
 	startedAt time.Time
 	budget    time.Duration // the timeout, or less if the context ends sooner
 	patience  time.Duration
@@ -81,6 +83,9 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 		one = c.newCall(&r)
 		err = one.runInTurn(ctx, read, bytes)
 	}
+	if c.credentials != nil && isAny(err, ErrUnauthenticated) {
+		one, err = c.retryLogin(ctx, one, err, read)
+	}
 	inDoubt = one.inDoubt
 	one.recycle()
 	return inDoubt, err
@@ -93,6 +98,7 @@ func (c *call) isWorthQueueing() bool {
 // runInTurn waits in the client's queues first. It takes the size of the transfer, as far as that is known.
 func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int) (err error) {
 	c.startedAt, c.weight, c.budget = time.Now(), transferWeight(bytes), capByDeadline(ctx, c.timeout)
+	c.record = c.client.recordOf(ctx)
 	defer func() { c.turn.end(err) }()
 	if c.pool == callPool {
 		var queued time.Duration
@@ -194,10 +200,28 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 			timer.Reset(next)
 		case <-ctx.Done():
 			return c.interrupt(ctx, c.latest)
+		case <-c.withdrawal:
+			return c.readLastAnswer(ctx, read)
 		case <-closed:
 			return ErrClosed
 		}
 	}
+}
+
+// readLastAnswer withdraws a take by closing half of its connection. The node then either releases the jobs that it is
+// claiming, or has already answered with them. A reset would lose that answer.
+func (c *call) readLastAnswer(ctx context.Context, read func(*reply) error) error {
+	if len(c.open) == 0 || c.client.config.Transport != nil || !c.open[0].closeWrite() {
+		return errWithdrawn
+	}
+	resetTimer(c.timer, lingerTime)
+	select {
+	case a := <-c.answers:
+		return c.receive(ctx, a, read)
+	case <-c.timer.C:
+	case <-ctx.Done():
+	}
+	return errWithdrawn
 }
 
 func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error) (isFinal bool, err error) {
@@ -269,6 +293,7 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 			a.node.silentAt.add(*conn)
 		}
 		c.client.nodes.suspect(a.node)
+		c.record.noteSilence(a.node)
 		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
 		c.yield(c.failure)
 	}
@@ -325,6 +350,7 @@ func (c *call) startAttempt(ctx context.Context) {
 	n, token := c.client.nodes.next(now, c.lastNode, c.preferred)
 	c.lastNode = n
 	c.attempts++
+	c.record.noteAttempt(n)
 	a := &c.first
 	if c.attempts > 1 {
 		a = &attempt{}
@@ -371,6 +397,7 @@ func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error)
 		}
 	}
 	err := c.interpret(a, read)
+	c.record.noteEnd(a, err)
 	if len(c.open) > 0 && c.hasStoredResult(a, err) {
 		c.lingers = c.mayLinger()
 		c.abandonOpen()
@@ -405,6 +432,9 @@ func (c *call) interpret(a *attempt, read func(*reply) error) error {
 		code := ErrUnavailable
 		if a.mayHaveArrived() {
 			code = ErrUnknownOutcome
+		} else if errors.As(a.err, new(refusedCertificate)) {
+			code = ErrUnauthenticated
+			c.client.nodes.avoid(a.node)
 		}
 		return wrapError(code, "no reply from "+a.node.url.String(), a.err)
 	}

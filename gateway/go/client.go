@@ -10,9 +10,12 @@ import (
 	"context"
 	"crypto/tls"
 	"net/http"
+	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 )
 
 const (
@@ -22,11 +25,16 @@ const (
 	defaultMaxCalls = 256
 )
 
-// Config holds the settings of a client. Only Nodes is required.
+// Config holds the settings of a client. Printing it hides the token.
 type Config struct {
 	// Nodes are the URLs of some nodes or of a load balancer, such as "http://127.0.0.2:8080". The client uses no others.
+	// By default they come from $DISTRIKV_URL, separated by commas.
 	Nodes []string
-	// Token is a user's token for a secure cluster. It needs https URLs, except for localhost.
+	// Credentials is the path of a user's credentials file, which has the token and the CA of a secure cluster. The client
+	// rereads it after a refusal. Its CA is not used with a Transport, or if TLS has RootCAs.
+	// Without Nodes and Token, the default is $DISTRIKV_CREDENTIALS.
+	Credentials string
+	// Token is a user's token, in place of Credentials. Both need https URLs, except for localhost.
 	Token string
 	// TLS usually holds the cluster's CA in RootCAs. Nil trusts the system's CAs.
 	TLS *tls.Config
@@ -54,11 +62,15 @@ type Config struct {
 	// DisableStream makes each call a plain HTTP request. By default, small calls share one WebSocket to each node
 	// that offers it. Transport and SkipClusterCheck also turn that off.
 	DisableStream bool
+	// OnCall is called at the end of each call, on the caller's goroutine and with its context, so it delays the caller.
+	// Renewals and a worker's requests come from the client's goroutines. If it panics, that is logged, and the call goes on.
+	OnCall func(context.Context, CallInfo) `json:"-"`
 }
 
 // A Client is safe for concurrent use. Concurrent calls have no defined order.
 type Client struct {
-	config      Config
+	config      Config           // without Nodes and Token, which can change
+	credentials *credentialsFile // nil without one
 	nodes       *nodeSet
 	cluster     knownCluster
 	shards      shardMap
@@ -78,6 +90,12 @@ type Client struct {
 
 // New checks the settings and returns a client. It connects at the first call.
 func New(config Config) (*Client, error) {
+	if len(config.Nodes) == 0 {
+		config.Nodes = strings.FieldsFunc(os.Getenv("DISTRIKV_URL"), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+		if config.Token == "" && config.Credentials == "" {
+			config.Credentials = os.Getenv("DISTRIKV_CREDENTIALS")
+		}
+	}
 	if config.Timeout == 0 {
 		config.Timeout = defaultTimeout
 	}
@@ -87,6 +105,10 @@ func New(config Config) (*Client, error) {
 	}
 	config.DisableStream = config.DisableStream || config.Transport != nil || config.SkipClusterCheck
 	switch {
+	case len(config.Nodes) == 0:
+		return nil, newError(ErrBadRequest, "a client needs the URL of at least one node; set Config.Nodes or DISTRIKV_URL")
+	case config.Token != "" && config.Credentials != "":
+		return nil, newError(ErrBadRequest, "set either Token or Credentials, not both")
 	case config.Timeout < time.Millisecond || config.Timeout > maxTimeout:
 		return nil, newError(ErrBadRequest, "Timeout must be from 1ms to %v, not %v", maxTimeout, config.Timeout)
 	case config.MaxCalls < 0:
@@ -95,7 +117,7 @@ func New(config Config) (*Client, error) {
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
 	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}}
-	c.config.TLS = config.TLS.Clone()
+	c.config.TLS, c.config.Nodes, c.config.Token, c.config.Credentials = config.TLS.Clone(), nil, "", ""
 	c.createQueues(limitsCalls)
 	for p := range c.transports {
 		if c.transports[p] = config.Transport; config.Transport == nil {
@@ -104,10 +126,13 @@ func New(config Config) (*Client, error) {
 	}
 	c.lifetime, c.stop = context.WithCancel(context.Background())
 	c.nodes = newNodeSet(c.lifetime, c.transports[urgentPool], config.Timeout/attemptsPerTimeout)
-	if err := c.SetNodes(config.Nodes...); err != nil {
-		return nil, err
+	err := c.SetNodes(config.Nodes...)
+	if err == nil && config.Credentials != "" {
+		c.credentials, err = openCredentials(config.Credentials, c.nodes)
+	} else if err == nil {
+		err = c.SetToken(config.Token)
 	}
-	if err := c.SetToken(config.Token); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -116,8 +141,13 @@ func New(config Config) (*Client, error) {
 // SetNodes replaces the nodes' URLs for all later requests. The client stays in the cluster that it first reached.
 func (c *Client) SetNodes(urls ...string) error { return c.nodes.setURLs(urls) }
 
-// SetToken replaces the token for all later requests. Call it when the token is rotated.
-func (c *Client) SetToken(token string) error { return c.nodes.setToken(token) }
+// SetToken replaces the token for all later requests. Call it when the token is rotated, unless the client has Credentials.
+func (c *Client) SetToken(token string) error {
+	if c.credentials != nil {
+		return newError(ErrBadRequest, "this client takes its token from %s; replace that file", c.credentials.path)
+	}
+	return c.nodes.setToken(token)
+}
 
 // Close ends all waits, watches and renewals, and closes the connections. It always returns nil. A request that is
 // already on its way may still get its answer.

@@ -50,7 +50,8 @@ func (q *Queue) DropAll(ctx context.Context) (int64, error) {
 
 func (q *Queue) changeOne(ctx context.Context, method, id string) error {
 	if id == "" {
-		return newError(ErrBadRequest, "the job's ID is empty")
+		_, s := q.client.begin(ctx, queueCall, q.name)
+		return s.end(newError(ErrBadRequest, "the job's ID is empty"))
 	}
 	r := q.deadRequest(method, unrepeatable) // a repeat would report that the job is missing
 	r.query.add("id", id)

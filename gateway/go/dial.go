@@ -127,13 +127,20 @@ func (c *Client) startTLS(ctx context.Context, raw net.Conn, address string) (ne
 			config.NextProtos = append(config.NextProtos, protocol)
 		}
 	}
+	if c.credentials != nil && config.RootCAs == nil {
+		config.RootCAs = c.credentials.currentRoots()
+	}
 	conn := tls.Client(raw, config)
-	return conn, conn.HandshakeContext(ctx)
+	err := conn.HandshakeContext(ctx)
+	if c.credentials != nil {
+		err = c.credentials.onFailedHandshake(err)
+	}
+	return conn, err
 }
 
 // identify reads the topology into answer, and checks its cluster.
 func (c *Client) identify(ctx context.Context, conn net.Conn, answer *reply) error {
-	if err := during(ctx, conn, func() error { return askForTopology(conn, c.nodes.currentToken(), answer) }); err != nil {
+	if err := during(ctx, conn, func() error { return askForTopology(conn, c.nodes.tokenFor(answer.node), answer) }); err != nil {
 		return fmt.Errorf("cannot identify the node's cluster: GET %s: %w; if a proxy drops this route, set SkipClusterCheck", topologyPath, err)
 	}
 	if err := c.checkCluster(answer); err != nil {
@@ -163,10 +170,20 @@ func askForTopology(conn net.Conn, token string, answer *reply) (err error) {
 	if err = out.Write(conn); err != nil {
 		return err
 	}
-	if answer.Response, err = http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxReplyBytes)), &out); err != nil {
+	if answer.Response, err = readResponse(bufio.NewReader(io.LimitReader(conn, maxReplyBytes)), &out); err != nil {
 		return err
 	}
 	return answer.readContent(answer.Body)
+}
+
+// readResponse skips interim responses, such as a proxy's 103 Early Hints.
+func readResponse(input *bufio.Reader, out *http.Request) (*http.Response, error) {
+	for {
+		response, err := http.ReadResponse(input, out)
+		if err != nil || response.StatusCode >= http.StatusOK || response.StatusCode == http.StatusSwitchingProtocols {
+			return response, err
+		}
+	}
 }
 
 // checkCluster accepts a proxy's own answer, because a proxy may forward only some routes.

@@ -4,13 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
+	"strings"
+)
+
+const (
+	errorPrefix      = "distrikv: "
+	maxShownKeyBytes = 100
 )
 
 // A Code is a kind of error, for use with [errors.Is]. A write that fails has had no effect, unless its error is
 // ErrUnknownOutcome.
 type Code string
 
-// The codes of the HTTP API, and five of the client's own.
+// The codes of the HTTP API, and those of the client itself.
 const (
 	ErrNotFound        Code = "not_found"        // the key does not exist
 	ErrConditionFailed Code = "condition_failed" // a condition does not hold, or a sum is out of bounds
@@ -32,31 +39,76 @@ const (
 	ErrLockLost        Code = "lock_lost"        // the lock is no longer held
 	ErrJobLost         Code = "job_lost"         // the job's receipt has ended
 	ErrClosed          Code = "closed"           // the client was closed
+	ErrInvalidJSON     Code = "invalid_json"     // the value is not JSON, or does not fit the type
 
 	ErrTimeLimitExceeded Code = "time_limit_exceeded" // a job's handler has run for its TimeLimit
 	ErrHandlerStuck      Code = "handler_stuck"       // it has not returned 5 seconds later
 )
 
-func (c Code) Error() string { return "distrikv: " + string(c) }
+func (c Code) Error() string { return errorPrefix + string(c) }
 
-// An Error has the details of a failure. Get it with [errors.As].
+// An Error has the details of a failure. Get it with [errors.As]. Its text begins with the operation and the key.
+// A missing key, a closed client and an ended context may instead give a plain ErrNotFound, ErrClosed or context error.
 type Error struct {
 	Code    Code
 	Message string
+	// Key is the call's key, prefix or queue. For a batch it is that of the operation that failed, or else of the first.
+	Key string
 	// Version is the record's current version after ErrConditionFailed, or zero if the key is missing.
 	Version Version
-	// Index is the position of the operation that failed an atomic batch, or -1.
-	Index    int
-	cause    error
-	isFenced bool // the check of a lost lock has failed
-	lostJob  *Job // whose receipt has ended
+	// Index is the position of the operation that failed a whole batch, or -1.
+	Index     int
+	operation string // empty outside a call
+	cause     error
+	isFenced  bool // the check of a lost lock has failed
+	lostJob   *Job // whose receipt has ended
 }
 
 func (e *Error) Error() string {
+	text := errorPrefix + e.subject() + e.Message
 	if e.cause != nil {
-		return "distrikv: " + e.Message + ": " + e.cause.Error()
+		text += ": " + e.cause.Error()
 	}
-	return "distrikv: " + e.Message
+	return text
+}
+
+func (e *Error) subject() string {
+	switch {
+	case e.operation == "":
+		return ""
+	case e.Key == "":
+		return e.operation + ": "
+	case len(e.Key) > maxShownKeyBytes:
+		return e.operation + " " + strconv.Quote(e.Key[:maxShownKeyBytes]+"...") + ": "
+	}
+	return e.operation + " " + strconv.Quote(e.Key) + ": "
+}
+
+func unprefixed(err error) string { return strings.TrimPrefix(err.Error(), errorPrefix) }
+
+// named returns a copy of an *Error, because calls may share one. It returns other errors as they are, so == still works.
+func named(err error, operation, key string) error {
+	failure, ok := err.(*Error)
+	if !ok || failure.operation == operation && failure.Key == key {
+		return err
+	}
+	copied := *failure
+	copied.operation, copied.Key = operation, key
+	return &copied
+}
+
+func namedIfUnknown(err error, operation, key string) error {
+	if failure, ok := err.(*Error); ok && failure.operation != "" {
+		return err
+	}
+	return named(err, operation, key)
+}
+
+// restated returns a new error for the same operation and key.
+func (e *Error) restated(code Code, message string, cause error) *Error {
+	err := wrapError(code, message, cause)
+	err.operation, err.Key = e.operation, e.Key
+	return err
 }
 
 // Is reports whether target is the error's code. The failed [Lock.Check] of a lost lock also matches ErrLockLost.
@@ -142,9 +194,9 @@ func finalError(err error, mayHaveWritten bool) error {
 	case !errors.As(err, &last) || last.Code == ErrInternal:
 		return wrapError(ErrUnknownOutcome, "the write may have happened", err)
 	case mayHaveWritten:
-		return wrapError(ErrUnknownOutcome, "the write may have happened; last error: "+last.Message, last.cause)
+		return last.restated(ErrUnknownOutcome, "the write may have happened; last error: "+last.Message, last.cause)
 	}
-	return wrapError(ErrUnavailable, last.Message, last.cause)
+	return last.restated(ErrUnavailable, last.Message, last.cause)
 }
 
 // interrupted returns the error of a call that ends early for a reason, such as its context's error.
@@ -155,7 +207,7 @@ func interrupted(reason, failure error) error {
 		return reason
 	}
 	if last.cause != nil {
-		return wrapError(last.Code, last.Message+": "+last.cause.Error(), reason)
+		return last.restated(last.Code, last.Message+": "+last.cause.Error(), reason)
 	}
-	return wrapError(last.Code, last.Message, reason)
+	return last.restated(last.Code, last.Message, reason)
 }

@@ -35,6 +35,7 @@ type Job struct {
 	Receipt string
 
 	client   *Client
+	queue    string
 	stopping <-chan struct{}
 
 	mu         sync.Mutex // guards the rest
@@ -46,11 +47,11 @@ type Job struct {
 
 // JobOf returns the job of a receipt. It has only ID and Receipt.
 func (c *Client) JobOf(receipt string) (*Job, error) {
-	id, _, err := parseReceipt(receipt)
+	id, queue, _, err := parseReceipt(receipt)
 	if err != nil {
 		return nil, err
 	}
-	return &Job{ID: id, Receipt: receipt, client: c}, nil
+	return &Job{ID: id, Receipt: receipt, client: c, queue: queue}, nil
 }
 
 // readJob takes the reply to a take.
@@ -67,9 +68,14 @@ func (c *Client) readJob(r *reply) (*Job, error) {
 
 // Finish deletes the job. It runs the operations in the same atomic batch, so they take effect exactly once,
 // however often the job is tried. It works after the hold has expired, until another worker takes the job.
-func (j *Job) Finish(ctx context.Context, ops ...Op) (err error) {
+func (j *Job) Finish(ctx context.Context, ops ...Op) error {
+	ctx, s := j.client.begin(ctx, finishCall, j.queue)
+	return s.endKeepingName(j.finish(ctx, ops))
+}
+
+func (j *Job) finish(ctx context.Context, ops []Op) (err error) {
 	if len(ops) > 0 {
-		_, err = j.client.Atomic(ctx, append(ops[:len(ops):len(ops)], j.OpFinish()))
+		_, err = j.client.atomic(ctx, append(ops[:len(ops):len(ops)], j.OpFinish()), &noOptions, j.client.writesOnce(&noOptions))
 		return err
 	}
 	j.beginSettling()
@@ -82,6 +88,8 @@ func (j *Job) OpFinish() Op {
 	op := Op{typ: finishJobOp, job: j}.with(nil, 0)
 	if j == nil || j.client == nil {
 		op.err = newError(ErrBadRequest, "the job has no receipt; get it from its queue, or with JobOf")
+	} else {
+		op.queue = j.queue
 	}
 	return op
 }
@@ -115,7 +123,12 @@ func (j *Job) setAsideRequest(text string) request {
 }
 
 // end sends a request that ends the receipt, and whose repeat is refused.
-func (j *Job) end(ctx context.Context, r request) (err error) {
+func (j *Job) end(ctx context.Context, r request) error {
+	ctx, s := j.client.begin(ctx, queueCall, j.queue)
+	return s.end(j.settle(ctx, r))
+}
+
+func (j *Job) settle(ctx context.Context, r request) (err error) {
 	j.beginSettling()
 	defer func() { j.endSettling(err) }()
 	inDoubt, err := j.client.exchange(ctx, r, j.replyReader())
@@ -127,18 +140,21 @@ func (j *Job) end(ctx context.Context, r request) (err error) {
 
 // Extend makes the hold last for this time from now. [Queue.Work] does not shorten it.
 func (j *Job) Extend(ctx context.Context, hold time.Duration) error {
-	return j.oneExtensionAtATime(ctx, func() error {
+	ctx, s := j.client.begin(ctx, queueCall, j.queue)
+	return s.end(j.oneExtensionAtATime(ctx, func() error {
 		err := j.extend(ctx, hold, j.client.config.Timeout)
 		if err == nil || isAny(err, ErrUnknownOutcome) {
 			j.askedUntil = time.Now().Add(smaller(hold, maxHold))
 		}
 		return err
-	})
+	}))
 }
 
 // renew is the worker's extension.
 func (j *Job) renew(ctx context.Context, hold, timeout time.Duration) error {
-	return j.oneExtensionAtATime(ctx, func() error { return j.extend(ctx, larger(hold, time.Until(j.askedUntil)), timeout) })
+	ctx, s := j.client.begin(ctx, queueCall, j.queue)
+	err := j.oneExtensionAtATime(ctx, func() error { return j.extend(ctx, larger(hold, time.Until(j.askedUntil)), timeout) })
+	return s.endBackground(ctx, err)
 }
 
 // oneExtensionAtATime keeps a shorter extension from overtaking a longer one.

@@ -40,7 +40,7 @@ func (c *Client) nameJobs(ctx context.Context, ops []Op, o *options) ([]Op, erro
 	}
 	if o.idempotencyKey != "" && len(adds) > 0 {
 		if err := c.agreeOnPaths(ctx, adds, paths, o.idempotencyKey); err != nil {
-			return nil, finalError(err, false) // no job was added
+			return nil, adds[0].name(finalError(err, false)) // no job was added
 		}
 	}
 	for i, add := range adds {
@@ -64,7 +64,7 @@ func (c *Client) agreeOnPaths(ctx context.Context, adds []*Op, paths []string, i
 			return result.Err
 		}
 	}
-	stored, err := c.GetMany(ctx, existing)
+	stored, err := c.getMany(ctx, existing, &noOptions)
 	if err != nil {
 		return err
 	}
@@ -116,9 +116,8 @@ func (c *Client) atomicWithJobs(ctx context.Context, ops []Op, o *options, exact
 		origin := origins[failure.Index]
 		if ops[origin].typ == finishJobOp && failure.Code == ErrConditionFailed {
 			failure = ops[origin].job.lossError()
-			err = failure
 		}
-		failure.Index = origin
+		err = failedAt(failure, ops, origin)
 	}
 	if err != nil {
 		return nil, err
@@ -146,7 +145,7 @@ func expandFinishes(ops []Op) (sent []Op, origins []int, err error) {
 	}
 	for i := firstWrite; i < len(ops); i++ {
 		if ops[i].typ == finishJobOp {
-			_, deletes, err := parseReceipt(ops[i].job.Receipt)
+			_, _, deletes, err := parseReceipt(ops[i].job.Receipt)
 			if err != nil {
 				return nil, nil, err
 			}

@@ -67,8 +67,8 @@ func jobNameKey(add *Op, idempotencyKey string, ordinal int) string {
 	return add.key + "ids/" + hex.EncodeToString(hash[:jobHashBytes])
 }
 
-// parseReceipt returns the job's ID, and the deletes that finish it. Only the first has a condition.
-func parseReceipt(receipt string) (id string, deletes []Op, err error) {
+// parseReceipt returns the job's ID and queue, and the deletes that finish it. Only the first has a condition.
+func parseReceipt(receipt string) (id, queueName string, deletes []Op, err error) {
 	if parts := receiptPattern.FindStringSubmatch(receipt); parts != nil {
 		queue, queueErr := base64.RawURLEncoding.DecodeString(parts[1])
 		base, baseErr := queueBase(string(queue))
@@ -78,8 +78,8 @@ func parseReceipt(receipt string) (id string, deletes []Op, err error) {
 			folder = "later/"
 		}
 		if queueErr == nil && baseErr == nil && versionErr == nil && !version.IsZero() {
-			return parts[4], []Op{OpDelete(base+"tries/"+name, IfVersion(version)), OpDelete(base + "holds/" + name), OpDelete(base + folder + name)}, nil
+			return parts[4], string(queue), []Op{OpDelete(base+"tries/"+name, IfVersion(version)), OpDelete(base + "holds/" + name), OpDelete(base + folder + name)}, nil
 		}
 	}
-	return "", nil, newError(ErrBadRequest, "%.80q is not a job's receipt", receipt)
+	return "", "", nil, newError(ErrBadRequest, "this text of %d bytes is not a job's receipt", len(receipt))
 }

@@ -76,13 +76,14 @@ func (c *Client) Queues(ctx context.Context, folder string) (list QueueList, err
 		Queues     *[]queueStatusJSON
 		Incomplete string
 	}
+	ctx, s := c.begin(ctx, queueCall, folder)
 	err = c.send(ctx, r, c.checkingRoute(func(answer *reply) error {
 		if err := readJSON(answer, &body); err != nil || body.Queues != nil {
 			return err
 		}
 		return newError(ErrBadRequest, "%v has not listed the folder %q: a proxy may have dropped its final slash", answer.node.url, folder)
 	}))
-	if err != nil {
+	if err = s.end(err); err != nil {
 		return list, err
 	}
 	for _, item := range *body.Queues {
@@ -119,7 +120,7 @@ func (q *Queue) eachPage(ctx context.Context, first request, visit func(*jobPage
 	}
 	for {
 		var page jobPageJSON
-		err := q.send(ctx, r, func(answer *reply) error { return readJSON(answer, &page) })
+		err := q.call(ctx, r, func(answer *reply) error { return readJSON(answer, &page) })
 		if err == nil {
 			err = visit(&page)
 		}

@@ -9,22 +9,27 @@ import (
 // Get reads a key, or returns ErrNotFound. It takes [FromReplica] and [InSession].
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	op := Op{typ: getOp, key: key}.with(opts, readKinds)
-	return existing(c.do(ctx, op, op.options))
+	return existing(c.call(ctx, op, op.options))
 }
 
 // Put stores a value, and returns its version. It takes [TTL], [KeepTTL] or [WithLease], and [ContentType].
 // Like every write, it also takes one condition such as [IfVersion], [IdempotencyKey] and [InSession].
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (Version, error) {
+	op := putOf(key, value, opts)
+	result, err := c.call(ctx, op, op.options)
+	return result.Version, err
+}
+
+func putOf(key string, value []byte, opts []Option) Op {
 	op := Op{typ: putOp, key: key, value: string(value)}.with(opts, writeKinds)
 	op.isBare = !op.options.has(kindIdempotency) // another call may get the stored result
-	result, err := c.do(ctx, op, op.options)
-	return result.Version, err
+	return op
 }
 
 // Delete removes a key, and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, error) {
 	op := Op{typ: deleteOp, key: key}.with(opts, writeKinds)
-	result, err := c.do(ctx, op, op.options)
+	result, err := c.call(ctx, op, op.options)
 	return err == nil && !result.Missing, err
 }
 
@@ -32,14 +37,14 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, 
 // It takes [Min], [Max], and a [TTL] for a new counter.
 func (c *Client) Increment(ctx context.Context, key string, by int64, opts ...Option) (int64, error) {
 	op := Op{typ: incrementOp, key: key, by: by}.with(opts, writeKinds)
-	result, err := c.do(ctx, op, op.options)
+	result, err := c.call(ctx, op, op.options)
 	return result.Counter, err
 }
 
 // Touch changes a key's expiry, and returns its new version or ErrNotFound. It needs [TTL] or [WithLease].
 func (c *Client) Touch(ctx context.Context, key string, opts ...Option) (Version, error) {
 	op := Op{typ: touchOp, key: key}.with(opts, writeKinds)
-	entry, err := existing(c.do(ctx, op, op.options))
+	entry, err := existing(c.call(ctx, op, op.options))
 	return entry.Version, err
 }
 
@@ -47,9 +52,20 @@ func (c *Client) Touch(ctx context.Context, key string, opts ...Option) (Version
 func (c *Client) Do(ctx context.Context, op Op, opts ...Option) (Result, error) {
 	o, err := parseOptions("Do", readKinds|writeKinds, opts)
 	if err != nil {
-		return Result{}, err
+		op.err = err
 	}
-	return c.do(ctx, op, o)
+	return c.call(ctx, op, o)
+}
+
+// call runs an operation for the application.
+func (c *Client) call(ctx context.Context, op Op, o *options) (Result, error) {
+	operation := op.operation()
+	if op.typ == nil || op.typ == checkOp {
+		operation = batchCall
+	}
+	ctx, s := c.begin(ctx, operation, op.subject())
+	result, err := c.do(ctx, op, o)
+	return result, s.endKeepingName(err)
 }
 
 func existing(result Result, err error) (Entry, error) {

@@ -37,7 +37,9 @@ type Lease struct {
 
 // Lease creates a lease with a TTL of 2 seconds to 24 hours. The context applies only to this call.
 func (c *Client) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	return c.grant(ctx, ttl, "")
+	ctx, s := c.begin(ctx, leaseCall, "")
+	lease, err := c.grant(ctx, ttl, "")
+	return lease, s.end(err)
 }
 
 // grant puts the lease into the slot of the key, if there is one.
@@ -94,12 +96,19 @@ func (l *Lease) endWithTrust(ctx context.Context, end context.CancelFunc) {
 // Revoke ends the lease, and so deletes its keys. It works even if the context has ended.
 // After an error the lease expires by itself.
 func (l *Lease) Revoke(ctx context.Context) error {
+	lasting, s := l.client.beginCleanUp(ctx, leaseCall, "")
 	l.stop()
-	return cleanUp(ctx, l.revoke)
+	return s.end(cleanUp(ctx, func() error { return l.revoke(lasting) }))
 }
 
-func (l *Lease) revoke() error {
-	return l.client.send(context.Background(), l.request(http.MethodDelete), func(answer *reply) error {
+// beginCleanUp is like begin, but the context that it returns never ends.
+func (c *Client) beginCleanUp(ctx context.Context, operation, key string) (context.Context, span) {
+	_, s := c.begin(ctx, operation, key)
+	return s.attachTo(context.Background()), s
+}
+
+func (l *Lease) revoke(ctx context.Context) error {
+	return l.client.send(ctx, l.request(http.MethodDelete), func(answer *reply) error {
 		return answer.expect(http.StatusNoContent, http.StatusGone)
 	})
 }
@@ -145,7 +154,8 @@ func (l *Lease) keepRenewing() {
 	var refused refusals
 	for sleep(l.ctx, larger(retryPause, l.timeUntil(renewAfterPercent))) {
 		var sentAt time.Time
-		err := l.client.send(l.ctx, r, func(answer *reply) error {
+		ctx, s := l.client.begin(l.ctx, leaseCall, "")
+		err := l.client.send(ctx, r, func(answer *reply) error {
 			sentAt = answer.sentAt
 			return answer.expect(http.StatusNoContent)
 		})
@@ -162,6 +172,9 @@ func (l *Lease) keepRenewing() {
 		l.mu.Unlock()
 		if isAny(err, ErrLeaseEnded) {
 			l.stop()
+			_ = s.end(err)
+		} else {
+			_ = s.endBackground(l.ctx, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package distrikv
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,8 +28,9 @@ type Lock struct {
 
 	stopFollowing context.CancelFunc // ends the wait for a change of the key
 
-	release    sync.Once
-	releaseErr error
+	release     sync.Once
+	releaseErr  error
+	wasUnlocked atomic.Bool // the hook sees only the first Unlock
 
 	mu          sync.Mutex // guards the rest; never take the lease's mutex under it
 	version     Version
@@ -90,13 +92,18 @@ func (l *Lock) Err() error {
 
 // Update replaces the key's value, and keeps the lock and its token.
 func (l *Lock) Update(ctx context.Context, value []byte) error {
+	ctx, s := l.client.begin(ctx, putOp.name, l.key)
+	return s.endKeepingName(l.update(ctx, value))
+}
+
+func (l *Lock) update(ctx context.Context, value []byte) error {
 	for l.Err() == nil {
 		switch err := l.put(ctx, value); {
 		case isAny(err, ErrLeaseEnded, ErrForbidden):
 			l.lose(err)
 		case isAny(err, ErrConditionFailed): // another update may have come first
 			known := l.currentVersion()
-			result, err := l.client.Do(ctx, OpGet(l.key))
+			result, err := l.client.do(ctx, OpGet(l.key), &noOptions)
 			if err != nil {
 				return err
 			}
@@ -112,19 +119,23 @@ func (l *Lock) Update(ctx context.Context, value []byte) error {
 // waiting. It returns ErrLockLost if the key was no longer this holder's. After any other error the lock expires with
 // its lease. Later calls return the same result.
 func (l *Lock) Unlock(ctx context.Context) error {
+	lasting, s := l.client.beginCleanUp(ctx, "unlock", l.key)
+	if l.wasUnlocked.Swap(true) {
+		s.record = nil
+	}
 	l.end(errReleased)
 	l.lease.stop()
-	return cleanUp(ctx, func() error {
+	return s.end(cleanUp(ctx, func() error {
 		l.release.Do(func() {
 			defer l.stopFollowing()
-			_, l.releaseErr = l.client.do(context.Background(), OpDelete(l.key, IfVersion(l.currentVersion())), &options{isForLock: true, pool: urgentPool})
+			_, l.releaseErr = l.client.do(lasting, OpDelete(l.key, IfVersion(l.currentVersion())), &options{isForLock: true, pool: urgentPool})
 			if isAny(l.releaseErr, ErrConditionFailed) {
 				l.releaseErr = newError(ErrLockLost, "the lock was lost before its release")
 			}
-			_ = l.lease.revoke() // otherwise it expires
+			_ = l.lease.revoke(lasting) // otherwise it expires
 		})
 		return l.releaseErr
-	})
+	}))
 }
 
 // releaseAndFindLoss finds a change of the key that is not yet reported. The release also fails after an update of this
@@ -165,7 +176,11 @@ func (l *Lock) currentVersion() Version {
 	return l.version
 }
 
-func (l *Lock) lose(cause error) { l.end(wrapError(ErrLockLost, "the lock is lost", cause)) }
+func (l *Lock) lose(cause error) {
+	loss := wrapError(ErrLockLost, "the lock is lost", cause)
+	loss.operation, loss.Key = lockCall, l.key
+	l.end(loss)
+}
 
 func (l *Lock) end(loss error) {
 	l.mu.Lock()
@@ -199,7 +214,7 @@ func (l *Lock) followKey(following context.Context) {
 	var refused refusals
 	for sleep(l.ctx, followAfter); l.ctx.Err() == nil; {
 		known, started := l.currentVersion(), time.Now()
-		entry, err := l.client.Wait(following, l.key, known)
+		entry, err := l.client.wait(following, l.key, known)
 		if time.Since(started) > refusalGrace { // the wait was accepted, so an earlier refusal has not lasted
 			refused = refusals{}
 		}

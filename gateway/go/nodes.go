@@ -21,6 +21,7 @@ const (
 
 type node struct {
 	url        *url.URL
+	name       string // the URL as text
 	address    string // its host and port
 	isUnicode  bool   // its host name is, which only net/http can encode
 	silentAt   *silentAddresses
@@ -44,12 +45,36 @@ func newNode(at *url.URL) *node {
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[at.Scheme]
 	}
-	n := &node{url: at, address: net.JoinHostPort(strings.ToLower(at.Hostname()), port), silentAt: newSilentAddresses(at.Hostname())}
+	n := &node{url: at, name: at.String(), address: net.JoinHostPort(strings.ToLower(at.Hostname()), port), silentAt: newSilentAddresses(at.Hostname())}
 	n.isUnicode = !isPrintableASCII(n.address)
 	for p := range n.dials {
 		n.dials[p].running = make(chan struct{}, maxDials)
 	}
 	return n
+}
+
+// A login is a token, and the rule for nodes without TLS.
+type login struct {
+	token      string
+	isFromFile bool
+	allowsOpen bool // such nodes are used, without the token
+}
+
+func (l login) check(n *node) error {
+	switch {
+	case l.token == "" || l.allowsOpen || n.url.Scheme == "https" || n.url.Hostname() == "localhost":
+		return nil
+	case l.isFromFile:
+		return newError(ErrBadRequest, "a token needs an https URL, not %v; if that node is not secured, connect without credentials, or set allow_open", n.url)
+	}
+	return newError(ErrBadRequest, "a token needs an https URL, not %v", n.url)
+}
+
+func (l login) tokenFor(n *node) string {
+	if l.allowsOpen && n.url.Scheme != "https" {
+		return ""
+	}
+	return l.token
 }
 
 // A nodeSet chooses the node for each attempt. Only probes go to a silent node, unless no other is left.
@@ -61,7 +86,7 @@ type nodeSet struct {
 
 	mu             sync.Mutex // guards the rest
 	all            []*node
-	token          string
+	login          login
 	last           uint64 // position of the last choice
 	answeredProbes uint64
 }
@@ -81,8 +106,9 @@ func (s *nodeSet) setURLs(urls []string) error {
 	all := make([]*node, len(urls))
 	for i, text := range urls {
 		parsed, err := url.Parse(strings.TrimRight(text, "/"))
-		if err != nil || parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Host == "" || strings.ContainsAny(text, "@?#,") {
-			return newError(ErrBadRequest, "a node must be a URL such as http://127.0.0.2:8080, not %q", text)
+		if err != nil || parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Host == "" || strings.ContainsAny(text, "@?#,") ||
+			issuedToken.MatchString(text) { // errors name the node
+			return newError(ErrBadRequest, "a node must be a URL such as http://127.0.0.2:8080, not %q", printableURL(text))
 		}
 		all[i] = newNode(parsed)
 		for _, known := range s.all {
@@ -91,7 +117,7 @@ func (s *nodeSet) setURLs(urls []string) error {
 			}
 		}
 	}
-	return s.setLocked(all, s.token)
+	return s.setLocked(all, s.login)
 }
 
 func (s *nodeSet) setToken(token string) error {
@@ -99,25 +125,38 @@ func (s *nodeSet) setToken(token string) error {
 	if !isPrintableASCII(token) {
 		return newError(ErrBadRequest, "a token must be printable ASCII")
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.setLocked(s.all, token)
+	return s.setLogin(login{token: token})
 }
 
-func (s *nodeSet) currentToken() string {
+func (s *nodeSet) setLogin(l login) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.token
+	return s.setLocked(s.all, l)
 }
 
-func (s *nodeSet) setLocked(all []*node, token string) error {
+func (s *nodeSet) tokenFor(n *node) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.login.tokenFor(n)
+}
+
+func (s *nodeSet) setLocked(all []*node, l login) error {
 	for _, n := range all {
-		if token != "" && n.url.Scheme != "https" && n.url.Hostname() != "localhost" {
-			return newError(ErrBadRequest, "a token needs an https URL, not %v", n.url)
+		if err := l.check(n); err != nil {
+			return err
 		}
 	}
-	s.all, s.token = all, token
+	s.all, s.login = all, l
 	return nil
+}
+
+func (s *nodeSet) names() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.all {
+		names = append(names, n.name)
+	}
+	return names
 }
 
 // next takes the healthiest node, and prefers any to the one that the call has just tried. Among equals it takes the
@@ -142,14 +181,14 @@ func (s *nodeSet) next(now time.Time, justTried, preferred *node) (chosen *node,
 			rank = avoided
 		}
 		if rank == healthy && n == preferred {
-			return n, s.token
+			return n, s.login.tokenFor(n)
 		}
 		// A node that refuses at once looks idle, so this holds only for healthy ones.
 		if rank < best || rank == healthy && n.unanswered.Load() < chosen.unanswered.Load() {
 			chosen, best, s.last = n, rank, i
 		}
 	}
-	return chosen, s.token
+	return chosen, s.login.tokenFor(chosen)
 }
 
 // oneOfSeveral takes a host and port. It returns nil if no node has them, or if there is no other.

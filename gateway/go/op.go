@@ -35,9 +35,10 @@ type Op struct {
 	value    string
 	by       int64
 	options  *options
-	lock     *Lock // whose check it is
-	job      *Job  // that it finishes
-	err      error // reported by the call that gets the operation
+	queue    string // the name of the queue whose job it adds or finishes
+	lock     *Lock  // whose check it is
+	job      *Job   // that it finishes
+	err      error  // reported by the call that gets the operation
 }
 
 // A Result is the outcome of one operation.
@@ -99,7 +100,34 @@ func (op *Op) validate() error {
 	if op.typ == nil {
 		return newError(ErrBadRequest, "the operation is empty; create it with a function such as OpPut")
 	}
-	return op.err
+	if op.err != nil {
+		return op.name(op.err)
+	}
+	return nil
+}
+
+// name returns the error as one of this operation.
+func (op *Op) name(err error) error { return named(err, op.operation(), op.subject()) }
+
+// operation is the name that errors and the hook show.
+func (op *Op) operation() string {
+	switch {
+	case op.typ == nil:
+		return ""
+	case op.typ == finishJobOp:
+		return finishCall
+	case op.typ == addJobOp || op.queue != "": // also after it has become a put
+		return addCall
+	}
+	return op.typ.name
+}
+
+// subject is the key that errors and the hook show.
+func (op *Op) subject() string {
+	if op.queue != "" {
+		return op.queue
+	}
+	return op.key
 }
 
 type opJSON struct {
@@ -163,7 +191,7 @@ func (op *Op) toResult(j *resultJSON) (result Result) {
 		if op.typ == incrementOp {
 			var err error
 			if result.Counter, err = strconv.ParseInt(string(result.Value), 10, 64); err != nil {
-				result.Err = wrapError(ErrInternal, "the reply to an increment is not a number", err)
+				result.Err = newError(ErrInternal, "the reply to an increment is not a number")
 			}
 		}
 	case j.Error.Code == ErrNotFound:

@@ -48,23 +48,24 @@ func (c *Client) Queue(name string) *Queue {
 
 // Add stores a job of up to 1 MiB, and returns its ID. It takes [Delay], [ContentType] and [IdempotencyKey].
 func (q *Queue) Add(ctx context.Context, value []byte, opts ...Option) (id string, err error) {
+	ctx, s := q.client.begin(ctx, addCall, q.name)
 	add := q.addOp(value, opts, kindIdempotency)
 	puts, err := q.client.nameJobs(ctx, []Op{add}, add.options)
 	if err != nil {
-		return "", err
+		return "", s.end(err)
 	}
 	puts[0].isBare = !add.options.has(kindIdempotency)
 	if _, err = q.client.do(ctx, puts[0], add.options); err != nil {
-		return "", err
+		return "", s.end(err)
 	}
-	return jobIDOf(puts[0].key), nil
+	return jobIDOf(puts[0].key), s.end(nil)
 }
 
 // OpAdd is the operation of [Queue.Add], for a batch or a transaction. Each use adds a new job, whose ID is in [Result.JobID].
 func (q *Queue) OpAdd(value []byte, opts ...Option) Op { return q.addOp(value, opts, 0) }
 
 func (q *Queue) addOp(value []byte, opts []Option, ofCall optionKind) Op {
-	op := Op{typ: addJobOp, key: q.base, value: string(value)}.with(opts, ofCall)
+	op := Op{typ: addJobOp, key: q.base, queue: q.name, value: string(value)}.with(opts, ofCall)
 	if q.err != nil {
 		op.err = q.err
 	} else if len(value) > maxJobBytes {
@@ -76,14 +77,15 @@ func (q *Queue) addOp(value []byte, opts []Option, ofCall optionKind) Op {
 // Take waits for a job, through outages as [Client.Wait] does, and holds it. It takes [Hold] and [Tries].
 // The caller must finish the job or extend its hold in time. [Queue.Work] does both.
 func (q *Queue) Take(ctx context.Context, opts ...Option) (*Job, error) {
+	ctx, s := q.client.begin(ctx, takeCall, q.name)
 	o, err := q.parseOptions("Take", takeKinds, opts)
 	if err != nil {
-		return nil, err
+		return nil, s.end(err)
 	}
 	for {
 		job, err := q.take(ctx, o, true)
 		if job != nil || err != nil && !q.client.outlasts(ctx, finalError(err, false)) {
-			return job, err
+			return job, s.end(err)
 		}
 		if err != nil {
 			sleep(ctx, retryPause)
@@ -93,15 +95,16 @@ func (q *Queue) Take(ctx context.Context, opts ...Option) (*Job, error) {
 
 // TryTake is like [Queue.Take], but returns ErrNotFound if no job is due.
 func (q *Queue) TryTake(ctx context.Context, opts ...Option) (*Job, error) {
+	ctx, s := q.client.begin(ctx, takeCall, q.name)
 	o, err := q.parseOptions("TryTake", takeKinds, opts)
 	if err != nil {
-		return nil, err
+		return nil, s.end(err)
 	}
 	job, err := q.take(ctx, o, false)
 	if job == nil && err == nil {
 		err = newError(ErrNotFound, "no job is due")
 	}
-	return job, err
+	return job, s.end(err)
 }
 
 // take makes one call, and returns nil if no job was due. It is not resent once it may have arrived, because it could hold two jobs.
@@ -139,7 +142,7 @@ func (c *Client) letWait(r *request, slice time.Duration) (ended func()) {
 // Status counts the queue's jobs.
 func (q *Queue) Status(ctx context.Context) (QueueStatus, error) {
 	var body queueStatusJSON
-	err := q.send(ctx, q.request(http.MethodGet, "/v1/queues/", harmless), func(answer *reply) error { return readJSON(answer, &body) })
+	err := q.call(ctx, q.request(http.MethodGet, "/v1/queues/", harmless), func(answer *reply) error { return readJSON(answer, &body) })
 	return body.toStatus(), err
 }
 
@@ -150,7 +153,7 @@ func (q *Queue) Pause(ctx context.Context) error { return q.setPause(ctx, http.M
 func (q *Queue) Resume(ctx context.Context) error { return q.setPause(ctx, http.MethodDelete) }
 
 func (q *Queue) setPause(ctx context.Context, method string) error {
-	return q.send(ctx, q.request(method, "/v1/paused/", idempotent), func(answer *reply) error { return answer.expect(http.StatusNoContent) })
+	return q.call(ctx, q.request(method, "/v1/paused/", idempotent), func(answer *reply) error { return answer.expect(http.StatusNoContent) })
 }
 
 func (q *Queue) request(method, route string, e effect) request {
@@ -158,6 +161,12 @@ func (q *Queue) request(method, route string, e effect) request {
 	r.lane, r.key = q.client.shards.laneOf(OpGet(q.base))
 	r.lane.isWrite = e != harmless
 	return r
+}
+
+// call sends a request for the application.
+func (q *Queue) call(ctx context.Context, r request, read func(*reply) error) error {
+	ctx, s := q.client.begin(ctx, queueCall, q.name)
+	return s.end(q.send(ctx, r, read))
 }
 
 func (q *Queue) send(ctx context.Context, r request, read func(*reply) error) error {

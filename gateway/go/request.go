@@ -46,6 +46,8 @@ type request struct {
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards
 	wait   time.Duration
 	waited time.Duration // by earlier calls of a put, which gives its position in the queue
+
+	withdrawal <-chan struct{} // ends a take like its context, but keeps an answer that is on its way
 }
 
 // A query is an encoded query string.

@@ -55,6 +55,7 @@ const firstCursor = "00"
 type Scanner struct {
 	ctx     context.Context
 	client  *Client
+	prefix  string
 	request request
 	page    pageJSON
 	isLast  bool
@@ -73,20 +74,26 @@ type pageJSON struct {
 // Scan returns the records with a prefix, in key order. It is not a snapshot. The client's timeout applies to each page.
 // It takes [Start], [End], [Reverse], [KeysOnly], [PageSize], [Delimiter], [FromReplica] and [InSession].
 func (c *Client) Scan(ctx context.Context, prefix string, opts ...Option) *Scanner {
-	return c.newScanner(ctx, "Scan", prefix, readKinds|kindReverse|kindKeysOnly|kindPageSize|kindDelimiter, opts)
+	s := c.newScanner(ctx, "Scan", prefix, readKinds|kindReverse|kindKeysOnly|kindPageSize|kindDelimiter, opts)
+	if s.err != nil {
+		_, refused := c.begin(ctx, scanCall, prefix)
+		s.err = refused.end(s.err)
+	}
+	return s
 }
 
 // Count returns the number of keys with a prefix. It takes [Start], [End], [FromReplica] and [InSession].
 func (c *Client) Count(ctx context.Context, prefix string, opts ...Option) (int64, error) {
+	ctx, whole := c.begin(ctx, "count", prefix)
 	s := c.newScanner(ctx, "Count", prefix, readKinds, opts)
 	s.request.query.add("count", "true")
 	var count int64
-	for s.nextPage() {
+	for s.nextPage(ctx) {
 		if s.page.Count != nil {
 			count += *s.page.Count
 		}
 	}
-	return count, s.err
+	return count, whole.end(s.err)
 }
 
 // DeleteAll deletes the keys with a prefix, and returns their number, which omits deletes whose reply was lost.
@@ -94,10 +101,11 @@ func (c *Client) Count(ctx context.Context, prefix string, opts ...Option) (int6
 // within it. It takes [Start], [End], [Everything], [WithQueues] and [OnSparedQueue].
 func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (int64, error) {
 	const kinds = kindEverything | kindWithQueues | kindOnSparedQueue
+	ctx, whole := c.begin(ctx, "delete_all", prefix)
 	o, err := parseOptions("DeleteAll", rangeKinds|kinds, opts)
 	isBounded := prefix != "" || o.has(kindStart) && o.has(kindEnd)
 	if err == nil && (!isBounded || o.hasEmptyBound) && !o.has(kindEverything) {
-		return 0, newError(ErrBadRequest, "an empty prefix, start or end does not limit the delete; give it a value, or confirm with the option Everything")
+		return 0, whole.end(newError(ErrBadRequest, "an empty prefix, start or end does not limit the delete; give it a value, or confirm with the option Everything"))
 	}
 	s := c.newScanner(ctx, "DeleteAll", prefix, kinds, opts)
 	s.request.method, s.request.effect, s.request.lane.isWrite = http.MethodDelete, idempotent, true
@@ -106,7 +114,7 @@ func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (
 		s.request.query.add("all", "true")
 	}
 	var deleted int64
-	for s.page.Cursor = firstCursor; s.nextPage(); {
+	for s.page.Cursor = firstCursor; s.nextPage(ctx); {
 		if s.page.Deleted != nil {
 			deleted += *s.page.Deleted
 		}
@@ -116,7 +124,7 @@ func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (
 			}
 		}
 	}
-	return deleted, s.err
+	return deleted, whole.end(s.err)
 }
 
 func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed optionKind, opts []Option) *Scanner {
@@ -125,15 +133,18 @@ func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed op
 	o.applyTo(&r)
 	r.query.addIfSet("prefix", prefix)
 	r.query.addIfSet("read", o.read)
-	return &Scanner{ctx: ctx, client: c, request: r, err: err}
+	return &Scanner{ctx: ctx, client: c, prefix: prefix, request: r, err: err}
 }
 
 // Next advances to the next entry. When it returns false, check Err.
 func (s *Scanner) Next() bool {
 	for len(s.page.Items) == 0 {
-		if !s.nextPage() {
+		if s.isOver() {
 			return false
 		}
+		ctx, page := s.client.begin(s.ctx, scanCall, s.prefix)
+		s.nextPage(ctx)
+		s.err = page.end(s.err)
 	}
 	s.entry, s.page.Items = s.page.Items[0].toEntry(), s.page.Items[1:]
 	s.err = s.ctx.Err()
@@ -146,13 +157,15 @@ func (s *Scanner) Entry() Entry { return s.entry }
 // Err returns the error that has ended the scan early, or nil.
 func (s *Scanner) Err() error { return s.err }
 
-func (s *Scanner) nextPage() bool {
-	if s.err != nil || s.isLast {
+func (s *Scanner) isOver() bool { return s.err != nil || s.isLast }
+
+func (s *Scanner) nextPage(ctx context.Context) bool {
+	if s.isOver() {
 		return false
 	}
 	r := s.request
 	r.query.addIfSet("cursor", s.page.Cursor)
-	s.err = s.client.send(s.ctx, r, func(answer *reply) (err error) {
+	s.err = s.client.send(ctx, r, func(answer *reply) (err error) {
 		s.page, err = readPage(answer)
 		return err
 	})

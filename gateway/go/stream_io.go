@@ -85,7 +85,7 @@ func (s *stream) upgrade(conn net.Conn, input *bufio.Reader) (*http.Response, er
 	if err != nil {
 		return nil, err
 	}
-	response, err := http.ReadResponse(input, &out)
+	response, err := readResponse(input, &out)
 	if err != nil || !isAccepted(response) {
 		return response, err
 	}

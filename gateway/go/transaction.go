@@ -13,21 +13,24 @@ import (
 // It is safe for concurrent use, and valid only until the function returns.
 //
 // Each read also checks all earlier reads in the same atomic batch, so the function never sees half of another
-// transaction. A failed read fails the transaction, even if the function ignores the error.
+// transaction. A failed read fails the transaction, even if the function ignores the error. So does a read that
+// is still running when the function returns: the function must wait for its goroutines.
 type Tx struct {
 	client  *Client
 	options *options
 
-	unsent atomic.Pointer[error] // of a read whose context ended while it waited for another
+	reads  atomic.Int32          // that run, or wait for another
+	unsent atomic.Pointer[error] // of a read that has outlived its context while it waited, or the function
 
-	busy     chan struct{} // a mutex: it guards the rest, and makes concurrent reads check each other
-	checks   []Op
-	buffered []Op
-	values   map[string][]byte // as read; nil for a missing key
-	listings map[string][]Entry
-	writes   map[string][]Op // from the key's last put or delete on
-	failure  error
-	isOver   bool
+	busy      chan struct{} // a mutex: it guards the rest, and makes concurrent reads check each other
+	checks    []Op
+	buffered  []Op
+	values    map[string][]byte // as read; nil for a missing key
+	listings  map[string][]Entry
+	writes    map[string][]Op // from the key's last put or delete on
+	failure   error
+	isOver    bool
+	hasFailed bool // before its commit
 }
 
 // A Pair is a record as a transaction sees it. It has no version, because buffered writes have none yet.
@@ -42,7 +45,7 @@ type Pair struct {
 func (c *Client) Transact(ctx context.Context, fn func(*Tx) error, opts ...Option) error {
 	o, err := parseOptions("Transact", kindSession|kindRetry, opts)
 	if err != nil {
-		return err
+		return named(err, atomicCall, "")
 	}
 	var pauses backoff
 	for started := time.Now(); ctx.Err() == nil; sleep(ctx, pauses.next()) {
@@ -66,7 +69,9 @@ func (tx *Tx) Get(ctx context.Context, key string) ([]byte, error) {
 }
 
 // GetMany reads keys in one request. The map lacks the missing ones.
-func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, error) {
+func (tx *Tx) GetMany(ctx context.Context, keys []string) (_ map[string][]byte, err error) {
+	ctx, s := tx.beginRead(ctx, firstKey(keys))
+	defer func() { err = tx.endRead(s, err) }()
 	if err := tx.lockForRead(ctx); err != nil {
 		return nil, err
 	}
@@ -97,7 +102,9 @@ func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, er
 }
 
 // Scan returns all records with a prefix, in key order. At most 1,000 may be stored.
-func (tx *Tx) Scan(ctx context.Context, prefix string) ([]Pair, error) {
+func (tx *Tx) Scan(ctx context.Context, prefix string) (_ []Pair, err error) {
+	ctx, s := tx.beginRead(ctx, prefix)
+	defer func() { err = tx.endRead(s, err) }()
 	if err := tx.lockForRead(ctx); err != nil {
 		return nil, err
 	}
@@ -139,10 +146,13 @@ func (tx *Tx) Put(key string, value []byte, opts ...Option) { tx.Add(OpPut(key, 
 func (tx *Tx) Delete(key string, opts ...Option) { tx.Add(OpDelete(key, opts...)) }
 
 // Add buffers a write or a check. If it is invalid, or fails at the commit, Transact returns its error.
-// Add panics after the transaction's function has returned, because the write would be lost.
+// Add panics after the transaction's function has returned, because the commit lacks the write. If there was no commit, it does nothing.
 func (tx *Tx) Add(op Op) {
 	tx.busy <- struct{}{}
 	defer tx.unlock()
+	if tx.hasFailed {
+		return
+	}
 	if tx.isOver {
 		panic(transactionEnded())
 	}
@@ -161,6 +171,20 @@ func (tx *Tx) Add(op Op) {
 	} else if op.typ.isWrite {
 		tx.writes[op.key] = append(tx.writes[op.key], op)
 	}
+}
+
+func (tx *Tx) beginRead(ctx context.Context, key string) (context.Context, span) {
+	tx.reads.Add(1)
+	return tx.client.begin(ctx, atomicCall, key)
+}
+
+// endRead counts the read as running until its hook has returned. One that the transaction has answered itself is no call.
+func (tx *Tx) endRead(s span, err error) error {
+	defer tx.reads.Add(-1)
+	if err == nil && !s.hasSent() {
+		return nil
+	}
+	return s.endKeepingName(err)
 }
 
 // lockForRead looks at the context only if it must wait.
@@ -210,26 +234,42 @@ func (tx *Tx) read(ctx context.Context, gets []Op) (results []Result, err error)
 		return nil, transactionEnded()
 	}
 	if tx.failure == nil && len(gets) > 0 {
-		results, tx.failure = tx.execute(ctx, gets)
+		results, err = tx.execute(ctx, gets)
+		tx.failure = namedIfUnknown(err, gets[0].operation(), gets[0].key)
+	}
+	if unsent := tx.unsent.Load(); unsent != nil && tx.failure == nil {
+		tx.failure = *unsent
 	}
 	return results, tx.failure
 }
 
 // finish takes the function's error, and commits if there is none.
 func (tx *Tx) finish(ctx context.Context, err error) error {
+	if err = tx.close(err); err != nil || len(tx.buffered) == 0 {
+		return err
+	}
+	ctx, s := tx.client.begin(ctx, atomicCall, firstSubject(tx.buffered))
+	tx.failure = s.endKeepingName(tx.commit(ctx))
+	return tx.failure
+}
+
+// close returns why there must be no commit. Afterwards, no other goroutine uses the buffered writes or the checks.
+func (tx *Tx) close(err error) error {
+	if tx.reads.Load() > 0 { // its goroutine may be about to write
+		pending := named(newError(ErrBadRequest,
+			"the transaction's function has returned while a read was pending; nothing was written. Wait for its goroutines"), atomicCall, "")
+		tx.unsent.CompareAndSwap(nil, &pending)
+	}
 	tx.busy <- struct{}{}
 	defer tx.unlock()
-	tx.isOver = true
 	if unsent := tx.unsent.Load(); unsent != nil && tx.failure == nil {
 		tx.failure = *unsent
 	}
-	if err != nil && !errors.Is(tx.failure, ErrConflict) {
-		return err
+	if err == nil || errors.Is(tx.failure, ErrConflict) {
+		err = tx.failure
 	}
-	if tx.failure == nil && len(tx.buffered) > 0 {
-		tx.failure = tx.commit(ctx)
-	}
-	return tx.failure
+	tx.isOver, tx.hasFailed = true, err != nil
+	return err
 }
 
 func (tx *Tx) commit(ctx context.Context) error {
@@ -292,5 +332,5 @@ func (tx *Tx) asLoneOp(ops []Op) (op Op, isLone bool) {
 }
 
 func conflictOver(key string) error {
-	return newError(ErrConflict, "%q changed during the transaction; nothing was written", key)
+	return named(newError(ErrConflict, "the key changed during the transaction; nothing was written"), atomicCall, key)
 }

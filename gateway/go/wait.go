@@ -20,6 +20,12 @@ func (c *Client) stretched(slice time.Duration) time.Duration {
 // Wait blocks while the key has this version, and then returns the key or ErrNotFound. With the zero Version it waits
 // for the key to exist. It lasts through outages until the context ends, unless no node has ever answered this client.
 func (c *Client) Wait(ctx context.Context, key string, version Version) (Entry, error) {
+	ctx, s := c.begin(ctx, waitCall, key)
+	entry, err := c.wait(ctx, key, version)
+	return entry, s.end(err)
+}
+
+func (c *Client) wait(ctx context.Context, key string, version Version) (Entry, error) {
 	var result Result
 	op := OpGet(key)
 	for {
@@ -40,6 +46,7 @@ func (c *Client) Wait(ctx context.Context, key string, version Version) (Entry, 
 // WaitPrefix is like [Client.Wait] for a prefix of up to 1,000 keys. It returns them as of one instant, with the version
 // to wait with next. With the zero Version it waits for any key to have the prefix.
 func (c *Client) WaitPrefix(ctx context.Context, prefix string, version Version) ([]Entry, Version, error) {
+	ctx, s := c.begin(ctx, waitCall, prefix)
 	var page pageJSON
 	var current Version
 	r := request{method: http.MethodGet, path: "/v1/kv", query: "slice=true"}
@@ -51,7 +58,7 @@ func (c *Client) WaitPrefix(ctx context.Context, prefix string, version Version)
 		page, err = readPage(answer)
 		return current != version, err
 	})
-	if err != nil {
+	if err = s.end(err); err != nil {
 		return nil, version, err
 	}
 	return toEntries(page.Items), current, nil

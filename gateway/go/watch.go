@@ -55,7 +55,7 @@ type Watcher struct {
 func (c *Client) Watch(ctx context.Context, prefix string, opts ...Option) (*Watcher, error) {
 	o, err := parseOptions("Watch", kindAfter|kindInitial|kindKeysOnly|kindProgress|kindPrefixes|kindRetry, opts)
 	if err != nil {
-		return nil, err
+		return nil, named(err, "watch", prefix)
 	}
 	started := time.Now()
 	w := &Watcher{client: c, prefix: prefix, options: o, token: o.after, lostAt: started}
@@ -198,7 +198,7 @@ func (w *Watcher) prepareRetry(err error) {
 }
 
 func (w *Watcher) fail(err error) {
-	w.err = err
+	w.err = named(err, "watch", w.prefix)
 	w.cancel()
 	w.disconnect()
 }

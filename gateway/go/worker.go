@@ -54,11 +54,11 @@ type worker struct {
 // or a handler that is stuck.
 func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, job *Job) error, opts ...Option) error {
 	o, err := q.parseOptions("Work", workKinds, opts)
-	if err != nil {
-		return err
+	if err == nil && handler == nil {
+		err = newError(ErrBadRequest, "Work needs a handler")
 	}
-	if handler == nil {
-		return newError(ErrBadRequest, "Work needs a handler")
+	if err != nil {
+		return named(err, queueCall, q.name)
 	}
 	w := &worker{jobOptions: o, queue: q, handler: handler, caller: ctx,
 		free: make(chan struct{}, o.concurrency), succeeded: make(chan *jobTry, o.concurrency), lapsed: make(chan struct{}, 1)}
@@ -82,7 +82,7 @@ func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, job 
 		<-w.free
 	}
 	w.finishing.Wait()
-	return w.failure
+	return namedIfUnknown(w.failure, queueCall, q.name)
 }
 
 // isStopping also asks the caller's context, whose end a handler may see before it has reached w.stopping.

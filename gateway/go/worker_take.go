@@ -51,8 +51,12 @@ func (a *takeAnswer) isLost(receipt int) bool {
 }
 
 // finishAndTake makes one call, which takes up to count jobs. It waits for them only without receipts.
+// The end of the context withdraws it, so it may still return jobs.
 func (w *worker) finishAndTake(ctx context.Context, round round, receipts []string, count int) (answer takeAnswer, err error) {
-	c, r := w.queue.client, w.queue.takeRequest(w.jobOptions)
+	if ctx.Err() != nil {
+		return answer, ctx.Err()
+	}
+	c, r, operation := w.queue.client, w.queue.takeRequest(w.jobOptions), finishCall
 	r.query.add("count", strconv.Itoa(count))
 	r.query.add("raw", "true") // encoding/json takes longer for a large job than all the rest
 	r.body, r.pool = strings.Join(receipts, "\n"), urgentPool
@@ -63,6 +67,7 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 		r.leavesSilent = !c.limitsConnections()
 	}
 	if len(receipts) == 0 {
+		operation, r.withdrawal = takeCall, ctx.Done()
 		var wait time.Duration // none after a failure, so that the end of an outage shows at once
 		if round.isFirst {
 			wait = keySlice
@@ -81,16 +86,17 @@ func (w *worker) finishAndTake(ctx context.Context, round round, receipts []stri
 	}
 	var answering *node
 	replies := 0
-	inDoubt, err := c.exchange(ctx, r, c.checkingRoute(func(reply *reply) (err error) {
+	lasting, s := c.begin(w.lasting, operation, w.queue.name)
+	inDoubt, err := c.exchange(lasting, r, c.checkingRoute(func(reply *reply) (err error) {
 		replies++
-		if answer, err = c.readTakeAnswer(reply, len(receipts), count); err == nil {
+		if answer, err = w.queue.readTakeAnswer(reply, len(receipts), count); err == nil {
 			answering = reply.node
 		}
 		return err
 	}))
 	w.lastNode.Store(answering)
 	answer.isResent = !round.isFirst || inDoubt || replies > 1
-	return answer, finalError(err, inDoubt)
+	return answer, s.endBackground(ctx, finalError(err, inDoubt))
 }
 
 // limitsConnections cannot see into a wrapper of a transport.
@@ -99,7 +105,7 @@ func (c *Client) limitsConnections() bool {
 	return ok && t.MaxConnsPerHost > 0
 }
 
-func (c *Client) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswer, err error) {
+func (q *Queue) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswer, err error) {
 	if r.StatusCode != http.StatusOK {
 		return answer, r.failure()
 	}
@@ -125,7 +131,8 @@ func (c *Client) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswe
 		}
 		item.ValueBytes, values = append([]byte{}, values[:item.Size]...), values[item.Size:]
 		entry := item.toEntry()
-		answer.jobs[i] = &Job{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Try: item.Try, Receipt: item.Receipt, client: c}
+		answer.jobs[i] = &Job{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Try: item.Try, Receipt: item.Receipt,
+			client: q.client, queue: q.name}
 	}
 	return answer, nil
 }
