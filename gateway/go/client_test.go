@@ -64,6 +64,7 @@ func TestAnInvalidCallWritesNothing(t *testing.T) {
 }
 
 func TestInvalidSettingsAreRefused(t *testing.T) {
+	t.Setenv("DISTRIKV_URL", "")
 	nodes := []string{nodeURL}
 	for _, config := range []distrikv.Config{
 		{}, {Nodes: []string{strings.TrimPrefix(nodeURL, "http://")}}, {Nodes: []string{nodeURL + "," + nodeURL}}, {Nodes: nodes, Token: "t"},
@@ -151,6 +152,46 @@ func TestATransactionSharesNoBytesWithItsCaller(t *testing.T) {
 		return nil
 	}), nil)
 	equal(t, string(must(client.Get(ctx, key+"copy")).Value), "a")
+}
+
+func TestATransactionFailsIfItsFunctionLeavesAReadPending(t *testing.T) {
+	key := ownPrefix(t)
+	must(client.Put(ctx, key+"stock", []byte("1")))
+	asked, ended := make(chan struct{}), make(chan error)
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) { close(asked); hang(w, r) }, forward) // the retry comes much later
+	is(t, newClient(t, distrikv.Config{Timeout: 8 * time.Second}, node.URL).Transact(ctx, func(tx *distrikv.Tx) error {
+		tx.Put(key+"order", nil)
+		go func() {
+			_, err := tx.Get(ctx, key+"stock")
+			tx.Put(key+"stock", []byte("0"))
+			ended <- err
+		}()
+		<-asked
+		return nil
+	}), distrikv.ErrBadRequest)
+	is(t, <-ended, distrikv.ErrBadRequest)
+	equal(t, must(client.Count(ctx, key)), 1)
+}
+
+func TestAWriteAfterTheCommitPanics(t *testing.T) {
+	var kept *distrikv.Tx
+	is(t, client.Transact(ctx, func(tx *distrikv.Tx) error { kept = tx; return nil }), nil)
+	defer func() { is(t, recover().(error), distrikv.ErrBadRequest) }()
+	kept.Delete("k")
+}
+
+func TestAnEmptyKeyOrIDDeletesNothing(t *testing.T) {
+	key := ownPrefix(t)
+	queue := client.Queue(key + "q")
+	must(queue.Add(ctx, nil))
+	is(t, must(queue.Take(ctx)).SetAside(ctx, ""), nil)
+	for _, c := range []*distrikv.Client{client, newClient(t, distrikv.Config{DisableStream: true}, nodeURL)} {
+		for _, err := range []error{errorOf(c.Delete(ctx, "")), errorOf(c.DeleteAll(ctx, "")), errorOf(c.Queue("").DropAll(ctx)),
+			errorOf(c.Queue(key).DropAll(ctx)), queue.Drop(ctx, ""), queue.Revive(ctx, "")} {
+			is(t, err, distrikv.ErrBadRequest)
+		}
+	}
+	equal(t, must(queue.Status(ctx)).Dead, 1)
 }
 
 func TestALostLockCancelsTheWork(t *testing.T) {

@@ -149,6 +149,23 @@ func TestARefusedUpgradeIsNotRepeatedSoon(t *testing.T) {
 	}
 }
 
+func TestInterimResponsesPrecedeTheTopologyAndTheUpgrade(t *testing.T) {
+	key := ownPrefix(t) + "k"
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		w.WriteHeader(http.StatusEarlyHints)
+		forward(w, r)
+	}))
+	defer proxy.Close()
+	c := newClient(t, distrikv.Config{}, proxy.URL)
+	eventually(t, "a put uses the stream", func() bool {
+		counting, plain := countingPlain(t)
+		must(c.Put(counting, key, nil))
+		return plain.Load() == 0
+	})
+	equal(t, must(c.Count(ctx, key)), 1)
+}
+
 // It is not parallel, because it counts for the whole process.
 func TestAnOrdinaryCallAllocatesLittle(t *testing.T) {
 	limited := within(t, time.Hour)

@@ -410,6 +410,26 @@ func TestAStopRunsTheJobOfATakeThatWasJustSent(t *testing.T) {
 	})
 }
 
+func TestAStopRunsTheJobOfAnAnswerThatIsOnItsWay(t *testing.T) {
+	name := ownPrefix(t) + "q"
+	eventually(t, "the answer arrives in time", func() bool { // a busy machine may need several rounds
+		working, stop := context.WithCancel(ctx)
+		defer stop()
+		node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+			taken := httptest.NewRecorder()
+			forward(taken, r)
+			stop()
+			hang(w, r) // until the worker withdraws the take
+			answer(taken.Code, taken.Body.String())(w, r)
+		}, forward)
+		must(client.Queue(name).Add(ctx, nil))
+		hasRun := false
+		handle := func(context.Context, *distrikv.Job) error { hasRun = true; return nil }
+		is(t, newClient(t, distrikv.Config{}, node.URL).Queue(name).Work(working, handle, longHold), nil)
+		return hasRun
+	})
+}
+
 func TestAWorkerOutlastsAProxyThatAnswers404WithoutABackend(t *testing.T) {
 	name, down := ownPrefix(t)+"q", http.NotFound
 	must(client.Queue(name).Add(ctx, nil))
