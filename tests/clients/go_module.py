@@ -43,13 +43,32 @@ allow = always
 insteadOf = https://git.example.com/you/
 """
 SECURE_PROGRAM = """package main
-import ("context"; "crypto/tls"; "crypto/x509"; "errors"; "fmt"; "os"; "distrikv")
+import ("context"; "fmt"; "distrikv")
 func main() {
-    client, err := connect([]byte(os.Getenv("CA")), os.Getenv("TOKEN"))
+    client, err := connect()
     if err != nil { panic(err) }
     fmt.Println(client.Increment(context.Background(), "n", 7))
 }
 """
+# It makes calls until one has been retried, and prints its log and its metrics.
+OBSERVED_PROGRAM = """package main
+import ("context"; "fmt"; "log"; "net/http/httptest"; "strings"; "distrikv"; "github.com/prometheus/client_golang/prometheus"
+    "github.com/prometheus/client_golang/prometheus/promauto"; "github.com/prometheus/client_golang/prometheus/promhttp")
+func main() {
+    var logged strings.Builder
+    log.SetOutput(&logged)
+    for i := 0; i < 100 && logged.Len() == 0; i++ {
+        client, err := connect()
+        if err != nil { panic(err) }
+        client.Increment(context.Background(), "n", 1)
+        client.Close()
+    }
+    metrics := httptest.NewRecorder()
+    promhttp.Handler().ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
+    fmt.Print(logged.String(), metrics.Body)
+}
+"""
+DEBIAN_PACKAGES = pathlib.Path("/usr/share/gocode")
 
 
 class SystemGo(SystemTest):
@@ -79,7 +98,7 @@ class SystemGo(SystemTest):
 
     def test_the_manuals_examples_run_from_a_git_url(self) -> None:
         """The later examples continue the first one. A comment after Println() is its output."""
-        first, *later, _ = MANUAL.blocks("go")
+        first, *later, _, _ = MANUAL.blocks("go")
         program, server = first.removesuffix("}\n") + "".join(later) + "}\n", self.folder()
         shutil.copytree(MODULE, server / "distri-kv.git/gateway/go")
         (server / "config").write_text(GIT_CONFIG.format(server=server), encoding="utf-8")
@@ -91,9 +110,20 @@ class SystemGo(SystemTest):
 
     def test_the_manuals_secure_example_runs_from_a_checkout(self) -> None:
         cluster = self.cluster(**ONE_NODE, secure=True)
-        ca, token = ((cluster.credentials_folder / name).read_text() for name in ("ca.pem", "admin.token"))
-        printed = self.run_program(SECURE_PROGRAM + MANUAL.blocks("go")[-1], MANUAL.blocks("sh")[0], cluster, CA=ca, TOKEN=token)
+        script = 'cp "$FILE" shop.json\n' + MANUAL.blocks("sh")[0]
+        printed = self.run_program(SECURE_PROGRAM + MANUAL.blocks("go")[-1], script, cluster, FILE=str(cluster.credentials))
         self.assertEqual(printed, ["7 <nil>"])
+
+    def test_the_manuals_hook_fills_a_histogram_and_names_a_dead_node(self) -> None:
+        """Debian's packages are not modules, so this builds with GOPATH."""
+        cluster, packages = self.cluster(**ONE_NODE), self.folder()
+        shutil.copytree(MODULE, packages / "src/distrikv")
+        live, dead = (f"http://{cluster.hosts['a']}:{port}" for port in (8080, 8081))
+        printed = self.run_program(OBSERVED_PROGRAM + MANUAL.blocks("go")[-2], "go run main.go", cluster, GO111MODULE="off",
+                                   GOPATH=f"{packages}:{DEBIAN_PACKAGES}", DISTRIKV_URL=f"{dead},{live}")
+        self.assertRegex(printed[0], f'increment "n" took .*: {dead}: .*connection refused$')
+        count = cluster.http("a", "GET", "/v1/kv/n").body.decode()
+        self.assertIn(f'distrikv_client_call_seconds_count{{failed="false",operation="increment"}} {count}', printed)
 
     def test_the_manuals_install_with_a_dot_passes_verification(self) -> None:
         program = MANUAL.blocks("go")[0].replace('"distrikv"', '"example.com/distrikv"')
