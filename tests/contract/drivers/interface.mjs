@@ -71,7 +71,11 @@ export function extend(kv, clients, verbs) {
     increment_hex: (client, key) => client.increment(Uint8Array.fromHex(key)),
     batch: (client, _, data) => client.execute(operationsOf(data)),
     atomic_batch: (client, _, data) => client.executeAtomically(operationsOf(data)),
-    scan: async (client, prefix) => String((await Array.fromAsync(client.scan(prefix))).length),
+    async scan(client, prefix) {
+      const keys = [];
+      for await (const { key } of client.scan(prefix)) keys.push(key); // Array.fromAsync() would cut an error's stack
+      return String(keys.length);
+    },
     count: (client, prefix) => client.count(prefix),
     delete_all: (client, prefix) => client.deleteAll(prefix),
     lease: async (client, name, ttlMs) => kept.set(name, await client.lease(Number(ttlMs))),
