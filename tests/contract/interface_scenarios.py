@@ -164,7 +164,7 @@ class Faults(HookTest):
             while not killing.done():
                 waves.append(wave())
         waves.append(wave())
-        self.assertEqual(self.stored("count/"), dict.fromkeys(keys, str(len(waves))), "each increment counts once")
+        self.assertEqual([int(self.load(key).body) for key in keys], [len(waves)] * CALLERS, "each increment counts once")
         self.assertNotIn(self.address(self.nodes.hosts[killing.result()]), {record.node for record in waves[-1]})
         self.assertTrue(any(record.retry_cause for records in waves[1:] for record in records), waves[-1][0])
 
@@ -219,7 +219,8 @@ class Faults(HookTest):
         self.start_node()
         self.start_client(hook="record", timeout_ms=4 * IMPATIENT_MS)
         self.add(VALUE)
-        self.expect(204, self.finish(first := self.call("queue_take", QUEUE).result()))
+        self.expect(204, self.use(first := self.call("queue_take", QUEUE).result(), "delay=0s"))
+        self.take(VALUE, 2)
         lost = self.call("queue_finish", QUEUE)
         self.add(VALUE)
         second = self.call("queue_take", QUEUE).result()
