@@ -18,6 +18,7 @@ import urllib.parse
 from unittest import mock
 
 import distrikv
+import freezegun
 from distrikv import queue_requests, watch_requests, worker_requests
 from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
@@ -197,6 +198,50 @@ class OneNode(QueueTest):
         (dead,) = self.queue.dead()
         self.assertRegex(dead.error, r"\APermanentError: TypeError: job_id must be a str, such as job.id, not Job\n")
         self.assertEqual(re.findall(r'File "(.*)", line', dead.error), [__file__] * 2)
+
+    def test_none_is_not_all_dead_jobs(self):
+        self.queue.add("")
+        self.queue.take().set_aside()
+
+        async def test(_, queue):
+            for change in queue.revive, queue.delete_dead:
+                with self.assertRaises(TypeError):
+                    await change(None)
+        self.run_async(test)
+        for change in self.queue.revive, self.queue.delete_dead:
+            self.assertRaises(TypeError, change, None)
+        self.assertEqual(self.queue.counts().dead, 1)
+
+    def test_each_job_and_the_worker_have_the_context_of_work(self):
+        tenant, stop, in_handlers, in_hook = contextvars.ContextVar("tenant", default="none"), threading.Event(), [], set()
+
+        def handle(job):
+            in_handlers.append(tenant.get())
+            tenant.set(job.id)
+            if len(in_handlers) == 10:
+                stop.set()
+
+        def work():
+            tenant.set("worker")
+            client = self.client(self.nodes, on_call=lambda call: in_hook.add((call.operation, call.key, tenant.get())))
+            client.queue(self.queue.name).work(handle, stop=stop)
+        self.kv.execute([distrikv.add_job(self.queue.name, "")] * 10)
+        contextvars.Context().run(work)
+        self.assertEqual(in_handlers, ["worker"] * 10)
+        self.assertEqual(in_hook, {(operation, self.queue.name, "worker") for operation in ("queue_take", "queue_finish")})
+
+    def test_holds_are_extended_while_the_application_mocks_time(self):
+        extensions, stop = threading.Semaphore(0), threading.Event()
+        client = self.client(self.nodes, on_call=lambda call: call.operation == "queue" and not call.error and extensions.release())
+
+        def handle(job):
+            results.extend(extensions.acquire(timeout=PATIENCE_S) for _ in range(2))
+            stop.set()
+        results = []
+        self.queue.add("")
+        with freezegun.freeze_time("2020-01-01"), mock.patch("time.sleep", side_effect=AssertionError):
+            client.queue(self.queue.name).work(handle, hold=0.6, stop=stop)
+        self.assertEqual(results, [True, True])
 
     def test_handlers_that_end_together_share_a_request(self):
         """The requests that finish 200 jobs in 20 slots: about ten. The bound leaves room for threads that the system interrupts."""

@@ -14,6 +14,8 @@ import unittest
 import urllib.request
 import uuid
 
+import prometheus_client
+
 import distrikv
 from forked import in_child
 
@@ -162,6 +164,9 @@ class Live(unittest.TestCase):
             self.assertTrue(examples)
             for code in examples:
                 exec(code.replace("127.0.0.2:7001", NODES[0]).replace("demo/", self.prefix.decode()), {})
+        for operation in "put", "get":
+            labels = {"operation": operation, "error": ""}
+            self.assertEqual(prometheus_client.REGISTRY.get_sample_value("distrikv_call_seconds_count", labels), 1)
 
     def together(self, count, work):
         """What work(client) returned in so many threads at once, each with a client of its own."""

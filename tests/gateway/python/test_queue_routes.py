@@ -3,8 +3,11 @@
 import asyncio
 import contextlib
 import http.server
+import json
 import threading
+import time
 import unittest
+from unittest import mock
 
 import msgpack
 
@@ -35,6 +38,22 @@ class BrokenTakes(NoRoutes):
             self.wfile.write(self.server.response)
 
 
+class LateJob(NoRoutes):
+    """The job of the first take is on its way when the worker hangs up."""
+
+    def do_POST(self):
+        receipts = self.rfile.read(int(self.headers["Content-Length"])).decode().split()
+        jobs = [] if receipts else [{"id": "0" * 24, "receipt": "the-receipt", "try": 1, "value": "late"}]
+        self.server.finished += receipts
+        if jobs:
+            self.server.stop.set()
+            self.rfile.read()
+            time.sleep(0.01)
+            self.close_connection = True
+        body = json.dumps({"jobs": jobs, "finished": [204] * len(receipts)}).encode()
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+
 class FaultyProxy(FakeNodeTest):
     def node_behind(self, handler):
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler))
@@ -52,11 +71,35 @@ class FaultyProxy(FakeNodeTest):
         for step in queue.take, queue.counts, lambda: queue.revive(job_id), lambda: queue.delete_dead(job_id), lambda: queue.work(print):
             self.assertRaisesRegex(distrikv.WrongVersion, "does not serve job queues", step)
 
+    def test_a_job_that_arrives_as_the_worker_stops_is_run(self):
+        node, server = self.node_behind(LateJob)
+        self.enterContext(mock.patch("distrikv.queue_requests._WITHDRAWAL_GRACE", 1.5))  # for a slow machine
+
+        async def with_asyncio():
+            async with distrikv.AsyncClient(node.endpoint, 20) as client:
+                await client.queue("mail").work(jobs.append, stop=server.stop)
+
+        for work in lambda: self.client(node).queue("mail").work(jobs.append, stop=server.stop), lambda: asyncio.run(with_asyncio()):
+            server.stop, server.finished, jobs = threading.Event(), [], []
+            work()
+            self.assertEqual(([job.value for job in jobs], server.finished), ([b"late"], ["the-receipt"]))
+
+    def test_interim_responses_are_skipped(self):
+        node, server = self.node_behind(BrokenTakes)
+        interim = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
+        server.response = interim + b"HTTP/1.1 200 OK\r\nX-Job-Id: 1\r\nX-Receipt: r\r\nX-Try: 1\r\nContent-Length: 3\r\n\r\njob"
+
+        async def with_asyncio():
+            async with distrikv.AsyncClient(node.endpoint, 20) as client:
+                return await client.queue("mail").take()
+        self.assertEqual([self.client(node).queue("mail").take().value, asyncio.run(with_asyncio()).value], [b"job"] * 2)
+
     def test_a_broken_response_is_a_failure_of_the_node(self):
         node, server = self.node_behind(BrokenTakes)
         ok = b"HTTP/1.1 200 OK\r\n"
         chunked = ok + b"Transfer-Encoding: chunked\r\n\r\n"
-        invalid = [b"SSH-2.0\r\n\r\n", ok + b"X: " + b"x" * 200_000, ok + b"Content-Length: -1\r\n\r\n", chunked + b"no size\r\n"]
+        invalid = [b"SSH-2.0\r\n\r\n", ok + b"X: " + b"x" * 200_000, ok + b"Content-Length: -1\r\n\r\n", chunked + b"no size\r\n",
+                   b"HTTP/1.1 103 Early Hints\r\n\r\n" * 1000]
         cut_off = [b"", ok, ok + b"Content-Length: 9\r\n\r\npart", chunked + b"4\r\npart\r\n"]
 
         def with_threads():

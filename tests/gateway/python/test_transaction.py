@@ -4,6 +4,8 @@ tests/conformance has the cases that need real nodes."""
 
 import asyncio
 import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import msgpack
 
@@ -117,6 +119,47 @@ class TransactionTest(FakeNodeTest):
                 return await client.transact(function)
         self.assertEqual(asyncio.run(run()), [b""] * 3)
         self.assertEqual(self.sent, ["a: get", "a: check get"])
+
+    def test_a_task_that_nobody_awaits_stops_the_commit(self):
+        async def lower(txn):
+            txn.put(KEY_B, await txn.get(KEY_B))
+
+        async def run(turns, is_cancelled):
+            async def function(txn):
+                txn.put(KEY_A, "order")
+                tasks.append(asyncio.create_task(lower(txn)))
+                for _ in range(turns):
+                    await asyncio.sleep(0)
+                if is_cancelled:
+                    tasks[0].cancel()
+            tasks = []
+            async with distrikv.AsyncClient(self.a.endpoint, 20.0) as client:
+                try:
+                    await client.transact(function)
+                finally:
+                    await asyncio.gather(*tasks, return_exceptions=True)
+        for turns in 0, 1:  # before its read, and during it
+            self.assertRaisesRegex(RuntimeError, "Nothing was written", asyncio.run, run(turns, is_cancelled=False))
+            self.assertNotIn("put", " ".join(self.sent))
+        for turns in 0, 1:
+            self.sent.clear()
+            asyncio.run(run(turns, is_cancelled=True))
+            self.assertIn("a: put", self.sent)
+
+    def test_a_thread_that_still_reads_stops_the_commit(self):
+        is_asked, may_answer, answer = threading.Event(), threading.Event(), self.b.script
+        self.b.script = lambda *request: is_asked.set() or (may_answer.wait(60) and answer(*request))
+
+        def function(txn):
+            txn.put(KEY_A, "order")
+            reads.append(pool.submit(txn.get, KEY_B))
+            is_asked.wait(60)
+        reads, pool = [], self.enterContext(ThreadPoolExecutor())
+        self.addCleanup(may_answer.set)
+        self.assertRaisesRegex(RuntimeError, "Nothing was written", self.client(self.a).transact, function)
+        may_answer.set()
+        self.assertRaisesRegex(RuntimeError, "has ended", reads[0].result)
+        self.assertEqual(set(self.sent), {"b: get"})
 
     def test_misuse_raises_and_sends_nothing(self):
         async def asynchronous(txn):

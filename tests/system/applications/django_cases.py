@@ -5,6 +5,7 @@ import datetime
 import decimal
 import http
 import os
+import socket
 import time
 import unittest
 import warnings
@@ -225,6 +226,19 @@ class Sessions(Case):
         self.session["user"] = "ada"
         self.session.save()
         self.key = self.session.session_key
+
+    def test_errors_and_the_hook_do_not_show_a_sessions_id(self) -> None:
+        class OwnKeys(SessionStore):
+            cache_key_prefix = "own/"
+        calls: list[distrikv.CallInfo] = []
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        down = {**BACKEND, "LOCATION": f"127.0.0.1:{silent.getsockname()[1]}", "OPTIONS": {"timeout": 0.05, "on_call": calls.append}}
+        with override_settings(CACHES={"default": down}):
+            for store in SessionStore, OwnKeys, DjangoStore:
+                for call in store().exists, store().delete, lambda key: store(key).save(must_create=True):
+                    self.assertRaisesRegex(distrikv.Unavailable, r'^\w+ "django/:\(hidden\)": ', call, self.key)
+        self.assertEqual([(call.key, call.error.key) for call in calls], [("django/:(hidden)",) * 2] * 9)
+        self.assertNotIn(self.key, repr(calls))
 
     def test_both_engines_share_sessions(self) -> None:
         other = DjangoStore(self.key)
