@@ -37,7 +37,7 @@ class Target:
 
 
 def open_store(nodes: Sequence[Node], running: ExitStack, credentials: Path | None = None) -> Store:
-    client = running.enter_context(distrikv.Client(nodes[0].endpoint, timeout=60, credentials=credentials))
+    client = running.enter_context(distrikv.Client(nodes[0].endpoint, timeout=60, exactly_once=False, credentials=credentials))
     return Store(client.put_many, client.get_many)
 
 

@@ -39,7 +39,7 @@ class LightUser(contextlib.ExitStack):
         super().__init__()
         node = cluster.first_nodes[0]
         self._http = self.enter_context(contextlib.closing(connect(f"{cluster.hosts[node]}:8080", PATIENCE_S, credentials)))
-        self._client = self.enter_context(distrikv.Client(cluster.rpc(node), PATIENCE_S, credentials=str(credentials)))
+        self._client = self.enter_context(distrikv.Client(cluster.rpc(node), PATIENCE_S, exactly_once=False, credentials=str(credentials)))
         self._client.put_many({f"{PREFIX}{number}": VALUE for number in range(KEYS)})
         for number in range(KEYS):
             self._over_http(f"{PREFIX}{number}", False)

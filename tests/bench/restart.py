@@ -35,7 +35,7 @@ def key_in_shard(index: int) -> bytes:
 def write(endpoints: str, key: bytes, done: threading.Event) -> list[tuple[float, float, bool]]:
     """Returns the start, the end and the success of each write."""
     writes = []
-    with distrikv.Client(endpoints) as client:
+    with distrikv.Client(endpoints, exactly_once=False) as client:
         while not done.wait(PAUSE_SECONDS):
             start, succeeded = time.monotonic(), True
             try:

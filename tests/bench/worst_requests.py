@@ -22,7 +22,7 @@ class WorstRequests(contextlib.ExitStack):
     def __init__(self, cluster: Cluster, shrink: int) -> None:
         super().__init__()
         self.cluster, self.shrink = cluster, shrink
-        self.client = self.enter_context(distrikv.Client(cluster.rpc(cluster.first_nodes[0]), PATIENCE_S, credentials=""))
+        self.client = self.enter_context(distrikv.Client(cluster.rpc(cluster.first_nodes[0]), PATIENCE_S, exactly_once=False, credentials=""))
         self.value = random.Random(1).randbytes(MAX_VALUE_BYTES // shrink)
         self.refusals: set[str] = set()
 

@@ -60,7 +60,7 @@ class Load:
         self.watchers.append(watchers.Watcher("session", watchers.session_events(hosts, random.Random(f"{seed} session"), self._stop),
                                               journal, falls_behind=True))
         first = f"{hosts()[0]}:7001"
-        kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
+        kinds = [doors.Python(first, clients.TIMEOUT_S, exactly_once=False), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
                  clients.CommandLine(hosts, PROGRAMS), clients.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
                  *clients.typescript(hosts, 1), *(clients.typescript(hosts, 0) if seed % 2 == 0 else ()), *clients.go(hosts)]

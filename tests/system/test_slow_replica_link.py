@@ -18,7 +18,7 @@ class SlowReplicaLink(SystemTest):
         link.start_nodes(cluster, ports=NODE_PORTS)
         self.succeeds(cluster.cli("min-in-sync", "2"))
         cluster.wait_for_successors(*copies)
-        self.client = self.enterContext(distrikv.Client(list(map(cluster.rpc, copies)), PATIENCE_S))
+        self.client = self.enterContext(distrikv.Client(list(map(cluster.rpc, copies)), PATIENCE_S, exactly_once=False))
         link.mbit_per_s = 5
         return cluster
 

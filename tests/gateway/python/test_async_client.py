@@ -85,7 +85,7 @@ class AsyncClientTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
     async def test_only_reads_and_idempotent_writes_are_repeated_at_a_new_primary(self):
         old, new = self.node(lambda *_: []), self.node()
         old.topology = new.topology = one_shard(old)
-        client = self.connect(new.endpoint)
+        client = self.connect(new.endpoint, exactly_once=False)
         calls = asyncio.gather(client.put("a", "v"), client.increment("b", once="b"), client.get("c"),
                                return_exceptions=True)
         await until(lambda: old.requests >= 3)

@@ -640,7 +640,7 @@ class ClientTest(FakeNodeTest):
 
     def test_a_delete_of_many_that_was_not_answered_is_sent_again(self):
         node = self.node()
-        client = self.client(node, timeout=ANSWER_TIMEOUT)
+        client = self.client(node, timeout=ANSWER_TIMEOUT, exactly_once=False)
         client.execute([distrikv.put(b"k%d" % i, b"v") for i in range(5)])
         node.script = self.after(1, lambda operations, request_id: [], node.serve)
         self.assertEqual(client.delete_all("k"), 5)
@@ -773,7 +773,7 @@ class ClientTest(FakeNodeTest):
                       lambda client: client.increment("k"),
                       lambda client: client.put("k", "v", condition=distrikv.if_missing())):
             node = self.node(lambda operations, request_id: [])
-            with self.short_timeout(self.client(node)) as client, self.assertRaises(distrikv.UnknownOutcome):
+            with self.short_timeout(self.client(node, exactly_once=False)) as client, self.assertRaises(distrikv.UnknownOutcome):
                 write(client)
             self.assertEqual(node.requests, 1)
 
@@ -793,6 +793,18 @@ class ClientTest(FakeNodeTest):
             self.assertNotEqual(node.names[-1], names[0])
             client.get("n")
             self.assertEqual(node.names[-1], (0, 0))
+
+    def test_only_a_write_in_doubt_is_limited_to_the_time_for_which_outcomes_are_kept(self):
+        node = self.node()
+        client = self.client(node)
+        client._cluster.try_time = 60
+        with mock.patch.object(distrikv.call, "ONCE_WINDOW", 0):
+            node.script = self.after(3, refuse(distrikv.Unavailable.code), node.serve)
+            self.assertEqual(client.increment("n"), 1)
+            node.script = self.after(1, refuse(distrikv.UnknownOutcome.code), node.serve)
+            self.assertRaises(distrikv.UnknownOutcome, client.increment, "n")
+        node.script = self.after(1, refuse(distrikv.UnknownOutcome.code), node.serve)
+        self.assertEqual(client.increment("n"), 2)
 
     def test_a_unix_time_is_refused_as_a_ttl(self):
         year = 365 * 86_400
@@ -989,7 +1001,7 @@ class ClientTest(FakeNodeTest):
 
     def test_other_traffic_does_not_prolong_the_default_timeout(self):
         node = self.node()
-        client = self.client(node, timeout=None)
+        client = self.client(node, timeout=None, exactly_once=False)
         client.put("large", bytes(100_000))
         node.script = self.after(1, lambda *_: [], node.serve)
         with ThreadPoolExecutor() as pool, client:
@@ -1040,7 +1052,7 @@ class ClientTest(FakeNodeTest):
         old.topology = other.topology = one_shard(old)
         came = threading.Event()
         old.script = lambda operations, request_id: came.set() or []
-        client = self.client(other)
+        client = self.client(other, exactly_once=False)
         client.topology()
         killer = threading.Thread(target=lambda: (came.wait(60), old.kill()))
         killer.start()
@@ -1052,7 +1064,7 @@ class ClientTest(FakeNodeTest):
         node = self.node()
         node.script = self.after(1, lambda operations, request_id: [
             msgpack.packb([1, 0, request_id, [8, "stepping down"]])], node.serve)
-        read, write = self.client(node).execute([distrikv.get("k"), distrikv.put("k", "v")])
+        read, write = self.client(node, exactly_once=False).execute([distrikv.get("k"), distrikv.put("k", "v")])
         self.assertEqual((read.code, write.code), (1, 8))
         self.assertEqual(node.requests, 2)
 
@@ -1130,7 +1142,7 @@ class ClientTest(FakeNodeTest):
 
     def test_put_many_reports_the_outcome_of_every_key(self):
         node = self.node()
-        client = self.client(node)
+        client = self.client(node, exactly_once=False)
         items = {b"%d" % i: "v" for i in range(2001)}
         self.assertRaisesRegex(distrikv.BadRequest, "operation 2001", client.put_many, {**items, "": "v"})
         self.assertRaisesRegex(TypeError, "pairs", client.put_many, ["ab", "cd"])

@@ -80,7 +80,7 @@ class BlockingReleases(ReleaseTest):
         self.assertEqual(self.write_batches(2, once="job"), [])
 
     def test_sends_no_release_without_exactly_once(self):
-        self.writer = self.client(self.fake, timeout=TIMEOUT)
+        self.writer = self.client(self.fake, timeout=TIMEOUT, exactly_once=False)
         self.assertEqual(self.write_batches(2), [])
 
     def test_skips_a_call_with_an_unanswered_attempt(self):
