@@ -1,8 +1,9 @@
 // Callers with different credentials share one client. run.py runs it with each entry point.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
+import { once } from "node:events";
 import { test } from "node:test";
-import { connect, eventually } from "./cluster.js";
+import { connect, eventually, urls } from "./cluster.js";
 import { echo, mockNode } from "./mock_node.js";
 
 const storage = new AsyncLocalStorage();
@@ -52,4 +53,18 @@ test("a lease is renewed with its creator's token", async (t) => {
     await eventually(() => renewals().length > 1).finally(() => lease.revoke());
     for (const { request } of renewals()) assert.equal(tokenOf(request), name);
   });
+});
+
+test("no callback of a worker changes the context of another, or of the worker's requests", async () => {
+  const [seen, stop, name] = [new Set(), new AbortController(), crypto.randomUUID()];
+  const enter = (result) => (seen.add(caller()), storage.enterWith("tenant"), result);
+  const queue = connect({ nodes: () => (seen.add(caller()), urls) }).queue(name);
+  for (const job of ["returns", "fails", "returns", "fails", "stops"]) await connect().queue(name).add(job);
+  await storage.run("work", () => queue.work(async ({ value, signal }) => {
+    if (enter(value) === "fails") throw new Error("failed");
+    if (value !== "stops") return;
+    stop.abort();
+    await once(signal, "abort");
+  }, { signal: stop.signal, concurrency: 2, gracePeriodMs: 0, onError: enter, retryDelayMs: () => enter(3_600_000) }));
+  assert.deepEqual(seen, new Set(["work"]));
 });

@@ -1,6 +1,7 @@
 // One call of a handler: its time limit, its cancellation, and how it ends.
 import { HandlerStuck, TimeLimitExceeded } from "../errors.js";
 import { startTimer } from "../time.js";
+import { isolated } from "./context.js";
 import type { Job } from "./job.js";
 
 export type Handler = (job: Job) => unknown;
@@ -46,7 +47,7 @@ export class Run {
     if (deadline) this.#stopTimer = startTimer(() => { this.#exceed(limitMs); }, limitMs);
     let ending: Ending;
     try {
-      ending = endingOf(await handler(this.job));
+      ending = endingOf(await isolated(handler, this.job));
     } catch (error) {
       ending = { kind: "threw", error };
     }

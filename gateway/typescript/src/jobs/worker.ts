@@ -5,6 +5,7 @@ import { RETRY_MS } from "../lease.js";
 import { afterThisTurn, onAbort, startTimer, unlessAborted } from "../time.js";
 import { stretched } from "../wait.js";
 import { jobLost } from "./batch.js";
+import { bound, isolated } from "./context.js";
 import { Exchange, MOST_JOBS } from "./exchange.js";
 import { Holds } from "./holds.js";
 import { givingBack, type Job, type Return, settingAside, snoozing, type Taker } from "./job.js";
@@ -54,7 +55,7 @@ export class Worker {
   }
 
   async run(): Promise<void> {
-    const forgetSignal = onAbort(this.settings.signal, () => { this.#beginStop(); });
+    const forgetSignal = onAbort(this.settings.signal, bound(() => { this.#beginStop(); }));
     this.taker.nodes.openWaits++;
     for (;;) {
       await this.#startHandlers();
@@ -102,7 +103,7 @@ export class Worker {
     const [slots, waitMs] = [Math.min(this.#free, MOST_JOBS), this.#waitMs()];
     this.#free -= slots;
     this.#isTaking = true;
-    // A take that was just sent may already have its jobs, which would lose a try and wait for their holds to end. So it gets a moment.
+    // A node does not take an early close for the worker's leaving, and the jobs of a lost answer stay held. So a new take gets a moment.
     const [withdrawal, withdrawAt] = [new AbortController(), performance.now() + RETRY_MS];
     const { signal } = withdrawal;
     let stopTimer: (() => void) | undefined;
@@ -184,7 +185,7 @@ export class Worker {
     if (kind === "threw" && isStopping) return snoozing(0);
     if (job.attempt >= this.settings.tries) return settingAside(error);
     try {
-      return givingBack(this.settings.retryDelayMs(job, error));
+      return givingBack(isolated(this.settings.retryDelayMs, job, error));
     } catch (fault) {
       this.#report(fault, job);
       return givingBack(growingDelayMs(job));
@@ -251,6 +252,6 @@ export class Worker {
     };
     // An outage's stack would say nothing.
     const { onError = (): void => { log(!job && error instanceof DistriKVError ? error.message : error); } } = this.settings;
-    new Promise((resolve) => { resolve(onError(error, job)); }).catch(log);
+    new Promise((resolve) => { resolve(isolated(onError, error, job)); }).catch(log);
   }
 }
