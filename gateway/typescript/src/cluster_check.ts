@@ -73,6 +73,7 @@ export class ClusterCheck {
       get isShared() { return transfer?.isShared; },
       get progress() { return transfer?.progress; },
       noteSilence() { (transfer ?? check.transfer).noteSilence?.(); },
+      halfClose: () => transfer?.halfClose?.() ?? false,
       abort(reason) {
         ended.abort(reason);
         transfer?.abort(reason);

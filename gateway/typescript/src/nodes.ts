@@ -74,6 +74,8 @@ export interface HttpRequest {
   isUrgent?: boolean | undefined;
   /** Each attempt would take a job, so none stays open beside the next. */
   isTake?: boolean;
+  /** An abort lets an answer that is under way arrive, and returns it. A node undoes a take only if it has not answered yet. */
+  outlastsAbort?: boolean;
   /** Requests with the same slot go to the same node while that serves them: to the primary of its shard, if the client knows it. */
   slot?: number;
   /** Of a request without operations that the primary of this slot serves. */
@@ -387,7 +389,10 @@ export class Nodes {
     }, startMs);
     const late = isSmall ? new Silence(this.#lateMs, () => { this.#rotation.suspect(node); }, startMs) : undefined;
     const cancels = [
-      onAbort(signal, () => { attempts.interrupt(signal?.reason, isSmall); }),
+      onAbort(signal, () => {
+        if (request.outlastsAbort && (!attempts.awaitsHeaders || attempt.transfer.halfClose?.())) silence.reset();
+        else attempts.interrupt(signal?.reason, isSmall);
+      }),
       onAbort(waitMs > 0 ? this.#silenceOf(node) : undefined, () => { if (attempts.awaitsHeaders) giveUp(); }),
     ];
     this.#uploadBytes += bytes;
@@ -399,7 +404,7 @@ export class Nodes {
       late?.stop();
       node = answered.node;
       const reply = new Reply(answered, response, request.isStream && isSuccess(response.status) ? [] : await readBody(response, silence));
-      signal?.throwIfAborted();
+      if (!request.outlastsAbort) signal?.throwIfAborted();
       if (answered === attempt) this.#rotation.restore(node);
       this.#hasAnswer ||= response.status < 500 || reply.json().error?.code !== undefined;
       return reply;

@@ -43,6 +43,8 @@ export interface Transfer {
   readonly progress?: Stopwatch | undefined;
   /** The caller has run out of patience, and its retry should take another way to the same URL. */
   noteSilence?(): void;
+  /** Tells the node that the caller leaves, but still reads an answer that is under way. False if that is impossible. */
+  halfClose?(): boolean;
   /** Frees the connection, and makes a pending `response` or read() reject. */
   abort(reason?: unknown): void;
 }

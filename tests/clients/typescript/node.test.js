@@ -1,8 +1,10 @@
 // What only the client for Node does.
 import assert from "node:assert/strict";
 import dns from "node:dns";
+import { once } from "node:events";
 import http from "node:http";
 import { createRequire } from "node:module";
+import { createServer } from "node:net";
 import { test } from "node:test";
 import * as withFetch from "distrikv/fetch";
 import * as forNode from "distrikv/node";
@@ -123,4 +125,21 @@ test("requests have a User-Agent, as those of fetch do", async (t) => {
   const node = await mockNode(t);
   await connect({ nodes: node.url }).get("k");
   assert.equal(node.calls[0].request.headers["user-agent"], "distrikv");
+});
+
+test("a worker that stops runs the jobs of an answer that was under way", async (t) => {
+  const answer = `${JSON.stringify({ jobs: [{ id: "1", receipt: "r", try: 1, size: 3 }] })}\njob`;
+  const [stop, requests, ran] = [new AbortController(), [], []];
+  // The answer to the take crosses the worker's close.
+  const server = createServer({ allowHalfOpen: true }, (socket) => socket.on("error", ignore).once("data", (request) => {
+    const reply = (body) => socket.end(`HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    if (requests.push(request) > 1) return reply('{"finished":[204],"jobs":[]}\n');
+    socket.on("end", () => reply(answer));
+    return stop.abort();
+  }));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const client = connect({ nodes: `http://127.0.0.1:${server.address().port}`, checkCluster: false });
+  await client.queue("mail").work(({ value }) => { ran.push(value); }, { signal: stop.signal });
+  assert.deepEqual([ran, requests.length], [["job"], 2]);
 });

@@ -45,7 +45,7 @@ export class Exchange {
     if (!this.#isPathSafe) await requireSafePath(nodes, this.taker.queue, { signal, trace });
     this.#isPathSafe = true;
     const request: HttpRequest = { method: "POST", path: `${this.#target}&count=${String(count)}`, headers: { "X-Worker": name },
-      body: done.map(({ receipt }) => receipt).join("\n"), isTake: true, slot: this.#slot };
+      body: done.map(({ receipt }) => receipt).join("\n"), isTake: true, outlastsAbort: done.length === 0, slot: this.#slot };
     const onFailure: CallOptions["onFailure"] = (error) => {
       if (done.length > 0) request.path = `${this.#target}&count=0`;
       options.onFailure?.(error);

@@ -65,6 +65,13 @@ class HttpTransfer implements Transfer {
     closeIdleLike(this.request.socket, this.request.host, this.agent);
   }
 
+  halfClose(): boolean {
+    const { socket, writableFinished } = this.request;
+    if (!writableFinished || socket?.readyState !== "open") return false;
+    if (!this.#hasHeaders) socket.end();
+    return true;
+  }
+
   abort(reason: unknown = new Error("aborted")): void {
     this.#failure ??= { reason };
     this.#reject?.(reason);
