@@ -111,7 +111,8 @@ const rangeOf = (json) => [bytesIn(json, "prefix") ?? "", { start: bytesIn(json,
 async function removeAll(json) {
   const [prefix, range] = rangeOf(json);
   const spared = [];
-  const deleted = await client.deleteAll(prefix, { ...range, withQueues: json.with_queues, onSparedQueue: (name) => spared.push(name) });
+  const bounds = Object.fromEntries(Object.entries(range).filter(([, bound]) => bound !== undefined));
+  const deleted = await client.deleteAll(prefix, { ...bounds, withQueues: json.with_queues, onSparedQueue: (name) => spared.push(name) });
   return { deleted, spared_queues: spared };
 }
 

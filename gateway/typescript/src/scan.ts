@@ -20,7 +20,11 @@ export interface ScanOptions extends Range, ReadOptions {
   pageSize?: number | undefined;
 }
 
-export interface DeleteAllOptions extends Range, Omit<CallOptions, "session"> {
+export interface DeleteAllOptions extends Omit<CallOptions, "session"> {
+  /** Inclusive. Unlike other options, a bound must not be undefined. */
+  start?: Bytes;
+  /** Exclusive. */
+  end?: Bytes;
   /** Required to delete every key, for an empty `start` or `end`, and for an empty prefix unless both are given. */
   everything?: boolean | undefined;
   /** Also deletes the job queues in the range, as `everything` does. Otherwise a queue is spared, unless the range lies within it. */
@@ -80,6 +84,8 @@ export async function count(nodes: Nodes, prefix: Bytes, options: Range & ReadOp
 }
 
 export async function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
+  // A bound that is undefined may come from a lookup that has found nothing, and would widen the delete.
+  for (const bound of ["start", "end"] as const) if (bound in options) checkedBytes(`option ${bound}`, options[bound]);
   return nodes.observer.run({ name: "delete_all", key: checkedBytes("prefix", prefix) }, options, (traced) => deleteRange(nodes, prefix, traced));
 }
 

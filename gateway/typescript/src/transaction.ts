@@ -12,7 +12,7 @@ import { batchSubject, subjectOf } from "./observer.js";
 import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { randomKey } from "./random.js";
-import { Backoff, checkedMs, Stopwatch, unlessAborted } from "./time.js";
+import { afterThisTurn, Backoff, checkedMs, Stopwatch, unlessAborted } from "./time.js";
 
 /** A record as a transaction sees it. It has no version, because its writes have none yet. */
 export type Pair = Pick<Entry, "key" | "keyBytes" | "value" | "valueBytes">;
@@ -63,8 +63,10 @@ class Attempt implements Transaction {
   readonly #buffered: Operation[] = [];
   /** From the key's last put or delete on. */
   readonly #writes = new Map<string, Fields[]>();
-  #lastRead: Promise<unknown> = Promise.resolve();
-  #isOver = false;
+  #lastRead: Promise<unknown> | undefined;
+  #pendingReads = 0;
+  /** "abandoned": the function has left a read behind. Its later writes are dropped, because nobody would catch their errors. */
+  #state: "running" | "ended" | "abandoned" = "running";
 
   constructor(private readonly nodes: Nodes, private readonly options: CallOptions) {}
 
@@ -73,10 +75,11 @@ class Attempt implements Transaction {
     let result: T;
     try {
       result = await unlessAborted(body(this), this.options.signal);
+      await this.#requireNoReads();
     } catch (error) {
       throw this.failure?.error instanceof Conflict ? this.failure.error : error;
     } finally {
-      this.#isOver = true;
+      if (this.#state === "running") this.#state = "ended";
     }
     if (this.failure) throw this.failure.error;
     if (this.#buffered.length > 0) await this.#call(this.#buffered, (traced) => this.#commit(traced));
@@ -140,17 +143,27 @@ class Attempt implements Transaction {
     this.#writes.set(id, replaces(fields) ? [fields] : [...(this.#writes.get(id) ?? []), fields]);
   }
 
+  /** The writes that depend on a pending read would miss the commit. So would those of one that has only just ended, without the pause. */
+  async #requireNoReads(): Promise<void> {
+    if (this.#pendingReads === 0 && this.#lastRead) await new Promise<void>(afterThisTurn);
+    if (this.#pendingReads === 0) return;
+    this.#state = "abandoned";
+    throw new TypeError("the transaction's function has returned while a read was pending, so nothing was written; " +
+      "await each read, as with for...of or Promise.all() in place of forEach()");
+  }
+
   #requireRunning(): void {
-    if (this.#isOver) throw new TypeError("the transaction has ended; use it only inside its function");
+    if (this.#state === "ended") throw new TypeError("the transaction has ended; use it only inside its function");
   }
 
   /** Concurrent reads take turns, or they would not check each other. */
   #inTurn(read: () => Promise<void>): Promise<void> {
-    const turn = this.#lastRead.then(() => {
+    this.#pendingReads++;
+    const turn = Promise.resolve(this.#lastRead).then(() => {
       this.#requireRunning();
       if (this.failure) throw this.failure.error;
       return read();
-    });
+    }).finally(() => { this.#pendingReads--; });
     this.#lastRead = turn.catch(() => undefined);
     return turn;
   }

@@ -620,3 +620,35 @@ test("K3: a waiter keeps its position when it sends a new request", async (t) =>
   await Promise.all([early, late]);
   assert.deepEqual(order, ["early", "late"]);
 });
+
+test("a transaction whose function leaves a read behind writes nothing", async () => {
+  await client.put("careless/stock", "5");
+  const lower = async (txn) => txn.put("careless/stock", String((await txn.get("careless/stock")) - 1));
+  const bodies = [
+    (txn) => { void lower(txn); },
+    (txn) => { txn.put("careless/order", "tea"); void lower(txn); },
+    async (txn) => { txn.put("careless/order", await txn.get("careless/stock")); void txn.scan("careless/").then(() => lower(txn)); }];
+  for (const body of bodies) await assert.rejects(client.transact(body), { name: "TypeError", message: /a read was pending/ });
+  assert.deepEqual([await client.get("careless/stock"), await client.get("careless/order")], ["5", undefined]);
+});
+
+test("a transaction commits the writes of a read that has ended just before its function", async () => {
+  await client.transact(async (txn) => {
+    const read = txn.get("prompt/stock");
+    void read.then(async () => {
+      for (let step = 0; step < 50; step++) await undefined;
+      txn.put("prompt/stock", "4");
+    });
+    await read;
+    txn.put("prompt/order", "tea");
+  });
+  assert.equal(await client.count("prompt/"), 2);
+});
+
+test("a bound that is undefined does not widen a delete", async () => {
+  await client.put("bounded/a", "v");
+  for (const range of [{ start: undefined }, { end: undefined }, { start: "bounded/", end: null }, { end: undefined, everything: true }]) {
+    await assert.rejects(client.deleteAll("bounded/", range), { name: "TypeError", message: /the option (start|end) must be/ });
+  }
+  assert.equal(await client.count("bounded/"), 1);
+});
