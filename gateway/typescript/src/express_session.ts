@@ -2,7 +2,7 @@
 import { type Session, type SessionData, Store } from "express-session";
 import type { Client } from "./client.js";
 import type { Entry } from "./entry.js";
-import type { DistriKVError } from "./errors.js";
+import { type DistriKVError, namedError } from "./errors.js";
 import { JSON_TYPE, parsedJson } from "./json.js";
 import { ifExists } from "./operations.js";
 import { checkedOptions } from "./options.js";
@@ -35,8 +35,13 @@ function report<T>(callback: Callback<T> | undefined, work: () => Promise<T>): v
 }
 
 /** A touch changes only the key's TTL. With the expiry that is stored in the cookie, a later save would end the session too early. */
-function sessionOf({ value, ttlMs }: Entry): SessionData {
-  const session = parsedJson(value) as SessionData;
+function sessionOf({ value, ttlMs }: Entry, prefix: string): SessionData {
+  let session: SessionData;
+  try {
+    session = parsedJson(value) as SessionData;
+  } catch (error) {
+    throw namedError(error as DistriKVError, "get", prefix);
+  }
   const { cookie } = session as Expiring;
   if (cookie?.expires && ttlMs !== undefined) cookie.expires = new Date(Date.now() + ttlMs);
   return session;
@@ -66,7 +71,7 @@ export class SessionStore extends Store {
   get(id: string, callback: Callback<SessionData | null>): void {
     report(callback, async () => {
       const entry = await this.#client.getEntry(this.#prefix + id);
-      return entry ? this.#remember(id, sessionOf(entry)) : null;
+      return entry ? this.#remember(id, sessionOf(entry, this.#prefix)) : null;
     });
   }
 
@@ -107,7 +112,7 @@ export class SessionStore extends Store {
       const sessions = [];
       for await (const entry of this.#client.scan(this.#prefix)) {
         const id = entry.key.slice(this.#prefix.length);
-        sessions.push(this.#remember(id, { ...sessionOf(entry), id }));
+        sessions.push(this.#remember(id, { ...sessionOf(entry, this.#prefix), id }));
       }
       return sessions;
     });

@@ -189,6 +189,9 @@ class Package(SystemTest):
     def test_callers_that_share_a_client(self) -> None:
         self.run_with_both_entry_points("callers.test.js")
 
+    def test_the_hook_and_the_errors(self) -> None:
+        self.run_with_both_entry_points("telemetry.test.js")
+
     def test_impatient_callers_and_dead_shards(self) -> None:
         self.run_with_both_entry_points("trouble.test.js")
 
