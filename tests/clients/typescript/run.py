@@ -43,6 +43,23 @@ import { Client } from "distrikv";
 import { handle } from "./handler.cjs";
 await handle(new Client({ nodes: "/kv" }));
 """
+TRACER = """
+import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+import { Client } from "distrikv";
+const exporter = new InMemorySpanExporter();
+new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+"""
+CHECKOUT = """
+await trace.getTracer("shop").startActiveSpan("checkout", async (parent) => {
+  await traced.increment("shop/cart/ada").catch(() => undefined);
+  const { name, attributes, status, parentSpanContext } = exporter.getFinishedSpans().at(-1);
+  console.log(name, attributes.key, status.message.split(":")[0], parentSpanContext.spanId === parent.spanContext().spanId);
+});
+"""
+AGENT = """
+import { Agent } from "node:https";
+new Client({ agent: new Agent({ keepAlive: true }) });
+"""
 EXPRESS = """
 import express from "express";
 import session from "express-session";
@@ -97,11 +114,19 @@ class Package(SystemTest):
         """The later examples continue the first one. A comment after console.log() is its output."""
         [hello], program = MANUAL.examples(), "".join(MANUAL.blocks("js"))
         (self.folder / "hello.mjs").write_text(program.replace("127.0.0.", self.shared.network))
-        self.assertEqual(self.output(*hello.command.split()).splitlines(),
+        self.assertEqual(self.output("env", self.url_variable(), *hello.command.split()).splitlines(),
                          hello.output.splitlines() + re.findall(r"(?m)^console\.log.*; // (.*)", program))
 
+    def url_variable(self) -> str:
+        return f"DISTRIKV_URL=http://{self.shared.hosts['a']}:8080"
+
+    def test_the_manuals_span_has_its_callers_as_the_parent(self) -> None:
+        [example] = (block for block in MANUAL.blocks("js") if "@opentelemetry" in block)
+        (self.folder / "spans.mjs").write_text(TRACER + example + CHECKOUT)
+        self.assertEqual(self.output("env", self.url_variable(), "node", "spans.mjs").splitlines()[-1], "increment shop/cart/ada NotACounter true")
+
     def test_the_examples_of_the_manual_have_strict_types(self) -> None:
-        (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")) + EXPRESS)
+        (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")) + AGENT + EXPRESS)
         for module, resolution in ("nodenext", "nodenext"), ("esnext", "bundler"):
             self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", module, "--moduleResolution", resolution, "manual.ts")
 
