@@ -1,5 +1,6 @@
 // Shows a client's calls to the application: it names them in their errors, and reports them to the hook and the tracing channel.
 // Only the outermost function of a call uses it, so that the requests inside a call are not reported as calls of their own.
+// An error's stack leads to the caller only through promises that have a single reaction, so other waiters need a promise of their own.
 import type { TracingChannel } from "node:diagnostics_channel";
 import type { Bytes } from "./bytes.js";
 import { DistriKVError, namedError } from "./errors.js";
@@ -81,7 +82,10 @@ export class Observer {
     if (!(error instanceof DistriKVError) || error.key !== undefined || error === signal?.reason) return error;
     const failed = error.operation === undefined ? undefined : subject.operations?.[error.operation];
     const { name, key } = failed ? subjectOf(failed) : subject;
-    return namedError(error, name, this.#shown(key));
+    const named = namedError(error, name, this.#shown(key));
+    // A stack has only ten frames.
+    (Error as Partial<ErrorConstructor>).captureStackTrace?.(named, this.named); // eslint-disable-line @typescript-eslint/unbound-method
+    return named;
   }
 
   /** Publishes the events of tracePromise(), which would also put the result on the record. */

@@ -157,15 +157,19 @@ class Attempt implements Transaction {
   }
 
   /** Concurrent reads take turns, or they would not check each other. */
-  #inTurn(read: () => Promise<void>): Promise<void> {
+  async #inTurn(read: () => Promise<void>): Promise<void> {
+    const [earlier, end] = [this.#lastRead, Promise.withResolvers<undefined>()];
+    this.#lastRead = end.promise;
     this.#pendingReads++;
-    const turn = Promise.resolve(this.#lastRead).then(() => {
+    try {
+      await earlier;
       this.#requireRunning();
       if (this.failure) throw this.failure.error;
-      return read();
-    }).finally(() => { this.#pendingReads--; });
-    this.#lastRead = turn.catch(() => undefined);
-    return turn;
+      await read();
+    } finally {
+      this.#pendingReads--;
+      end.resolve(undefined);
+    }
   }
 
   async #commit(traced: CallOptions): Promise<void> {

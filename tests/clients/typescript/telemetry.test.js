@@ -12,6 +12,8 @@ import { echo, mockNode } from "./mock_node.js";
 const { op } = kv;
 const channel = tracingChannel("distrikv:call");
 const failureOf = (call) => call.then(assert.fail, (error) => error);
+const refuseAllButTakes = (receipt) => ({ request, response }) =>
+  (request.url.startsWith("/v1/take/mail") ? response.writeHead(200, { "X-Job-Id": "1", "X-Receipt": receipt }) : response.writeHead(400)).end();
 
 function recorded(options) {
   const records = [];
@@ -63,11 +65,13 @@ test("each outcome of a batch names its own operation, and only a failure of all
 });
 
 test("the stack of each kind of call has its caller", async (t) => {
-  const node = await mockNode(t, ({ response }) => response.writeHead(400).end());
+  const node = await mockNode(t, refuseAllButTakes("receipt"));
   for (const client of [connect({ nodes: node.url }), recorded({ nodes: node.url })[0]]) {
+    const job = await client.queue("mail").take();
     const calls = [
       () => client.get("k"), () => client.getMany(["k"]), () => client.putJson("k", 1), () => client.executeAtomically([op.get("k")]),
-      () => client.transact((txn) => txn.get("k")), () => client.transact((txn) => txn.put("k", "v")), () => client.scan("k").next(),
+      () => client.transact(async function checkout(txn) { await txn.get("k"); }), () => client.transact((txn) => txn.put("k", "v")),
+      () => client.scan("k").next(), () => job.finish(), () => job.extend(), () => job.giveBack(),
       () => client.count("k"), () => client.wait("k"), () => client.withLock("k", assert.fail), () => client.lease(2000),
       () => client.queue("k").add("job"), () => client.queue("k").take(), () => client.queue("k").reviveAll(), () => client.queues()];
     for (const call of calls) {
@@ -91,8 +95,7 @@ test("no error or record of the session store has a session's id or contents", a
 
 test("no error quotes a token or a receipt", async (t) => {
   const secret = "0123456789abcdef".repeat(4);
-  const node = await mockNode(t, ({ request, response }) => (request.url.startsWith("/v1/take/")
-    ? response.writeHead(200, { "X-Job-Id": "1", "X-Receipt": secret }) : response.writeHead(400)).end());
+  const node = await mockNode(t, refuseAllButTakes(secret));
   const calls = [
     ...[`https://host/?token=${secret}`, `https://shop:dkv_${secret}`, `dkv_${secret}`].map((nodes) => async () => connect({ nodes })),
     () => connect({ nodes: node.url.replace("127.0.0.1", "localhost"), token: `${secret}\nsecond line` }).get("k"),

@@ -156,13 +156,16 @@ export class Job extends StoredJob {
   }
 
   /** @internal */
-  follow<T>(ending: Promise<T>): Promise<T> {
-    const followed = ending.then((result) => {
+  async follow<T>(ending: Promise<T>): Promise<T> {
+    const end = Promise.withResolvers<undefined>();
+    this.#endings = Promise.all([this.#endings, end.promise]);
+    try {
+      const result = await ending;
       this.#isSettled = true;
       return result;
-    });
-    this.#endings = Promise.allSettled([this.#endings, followed]);
-    return followed;
+    } finally {
+      end.resolve(undefined);
+    }
   }
 
   /** @internal */
@@ -198,15 +201,15 @@ export class Job extends StoredJob {
   /** Extensions take turns, or an earlier and shorter one could arrive last. */
   async #extend(holdMs: () => number, options: CallOptions): Promise<void> {
     const { nodes, name } = this.#taker;
-    const earlier = this.#extension;
+    const [earlier, end] = [this.#extension, Promise.withResolvers()];
+    this.#extension = end.promise;
     const sent = this.#call("queue", options, async (traced) => {
       if (earlier) await unlessAborted(earlier, options.signal);
       const query: Query = { hold: durationText(holdMs()) };
       await this.#ask(new Call(nodes, "harmless", { ...traced, isUrgent: true }), { query, headers: { "X-Worker": name } });
     });
-    this.#extension = sent.catch(() => earlier);
     try {
-      await sent;
+      await sent.finally(() => { end.resolve(earlier); });
     } catch (error) {
       if (!(error instanceof JobLost)) throw error;
       await this.#endings; // the job's own finish may have overtaken this request
