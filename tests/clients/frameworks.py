@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import unittest
+from collections.abc import Callable
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "system"))
@@ -46,9 +47,13 @@ class Frameworks(WebServerTest):
         self.prepare("npm", "install", "--prefix", ".", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *self.project.glob("*.tgz"),
                      *(f"{name}@{locked[f'node_modules/{name}']['version']}" for name in ("express", "express-session")), *others)
 
+    def serve_express(self, file: str) -> Callable[[], None]:
+        urls = ",".join(f"http://{host}:8080" for host in self.nodes.hosts.values())
+        return self.serve(["node", file], self.project, DISTRIKV_URL=urls, SESSION_SECRET="test")
+
     def test_express_keeps_every_login(self) -> None:
         self.install_express()
-        self.check_logins(lambda: self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test"))
+        self.check_logins(lambda: self.serve_express("app.mjs"))
 
     def test_an_express_login_survives_the_move_from_redis(self) -> None:
         self.install_express("connect-redis@11.0.0", "redis@6.4.0")
@@ -56,14 +61,14 @@ class Frameworks(WebServerTest):
         imports = 'import { RedisStore } from "connect-redis";\nimport { createClient } from "redis";\n'
         store = f'new RedisStore({{ client: await createClient({{ url: "{old.url}" }}).connect() }})'
         (self.project / "old.mjs").write_text(imports + (self.project / "app.mjs").read_text().replace("new SessionStore(client)", store))
-        stop = self.serve(["node", "old.mjs"], self.project, SESSION_SECRET="test")
+        stop = self.serve_express("old.mjs")
         visitor = Visitor(self.address)
         visitor.text("POST", "/login/ada")
         stop()
         [line] = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("sh") if "express-session/" in block)
         self.assertEqual(self.succeeds(move(self.nodes, old.url, *shlex.split(line.partition("|")[0])[4:])), "imported 1 records\n")
         old.kill()
-        self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test")
+        self.serve_express("app.mjs")
         self.assertEqual((visitor.text("GET", "/me"), Visitor(self.address).text("GET", "/me")), ("ada", ""))
 
     def test_go_counts_every_visit_once(self) -> None:
