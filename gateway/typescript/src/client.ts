@@ -185,7 +185,8 @@ export class Client {
 
   /** A lease of 2 s to 24 h. The signal applies only to this call. */
   async lease(ttlMs: number, options: Abortable = {}): Promise<Lease> {
-    return this.#nodes.observer.run({ name: "lease" }, checkedOptions("lease", options), (traced) => Lease.grant(this.#nodes, ttlMs, undefined, traced));
+    checkedOptions("lease", options);
+    return this.#nodes.observer.run({ name: "lease" }, options, (traced) => Lease.grant(this.#nodes, ttlMs, undefined, traced));
   }
 
   /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. Release the lock, as with `await using`. */

@@ -99,7 +99,8 @@ function quoted(key: string): string {
 export function namedError<E extends DistriKVError>(error: E, operation: string, key: string): E {
   const text = `${operation}${key && ` ${quoted(key)}`}: ${error.message}`;
   const copy = new (error.constructor as new (text: string, options?: ErrorOptions) => E)(text, "cause" in error ? { cause: error.cause } : {});
-  return Object.assign(copy, error, { key });
+  Object.assign(copy, error, { key });
+  return copy;
 }
 
 /** Whether another attempt may succeed. */

@@ -187,8 +187,8 @@ function headersOf(request: Pick<HttpRequest, "headers">, node: string, token: s
 }
 
 /** Hides a user, a password and a query, any of which may be a token. A token may have slashes. */
-function withoutSecrets(url: string): string {
-  return url.replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/([?#]).+/s, "$1(hidden)").replace(/dkv_[\da-f]{32,}/g, "dkv_(hidden)");
+function withoutSecrets(url: unknown): string {
+  return String(url).replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/([?#]).+/s, "$1(hidden)").replace(/dkv_[\da-f]{32,}/g, "dkv_(hidden)");
 }
 
 const mayGetToken = (node: string): boolean => /^(https:|http:\/\/localhost(:\d+)?(\/|$))/.test(node);
@@ -462,7 +462,7 @@ export class Nodes {
     const page = pageUrl();
     const url = page && /^\.{0,2}\//.test(given) ? new URL(given, page.href).href : given;
     const href = /^https?:\/\/[^@?#,]+$/.test(url) ? URL.parse(url)?.href : undefined;
-    if (href === undefined) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${withoutSecrets(String(url as unknown))}`);
+    if (href === undefined) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${withoutSecrets(url)}`);
     if (this.#options.token !== undefined && !mayGetToken(href)) throw new TypeError(`a token needs an https URL, not ${url}`);
     this.#tokenFor(href, this.login?.token); // throws if the file does not allow the node
     return href.replace(/\/$/, "");

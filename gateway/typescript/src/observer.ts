@@ -33,7 +33,8 @@ function callChannel(): TracingChannel<CallInfo> | undefined {
 
 const queueAt = (key: string): string => key.replace(/\{(.*?)\}\.queue\/.*/s, "$1");
 
-export function subjectOf({ fields, adds, finishes }: Operation): Subject {
+export function subjectOf(operation: Operation): Subject {
+  const { fields, adds, finishes } = operation; // not in the signature, because the declarations lack internal fields
   if (adds) return { name: "queue_add", key: queueAt(adds.base) };
   if (finishes) return { name: "queue_finish", key: queueAt(readReceipt(finishes.job.receipt).job) };
   return { name: fields.op, key: fields.key ?? fields.prefix };
@@ -109,7 +110,7 @@ export class Observer {
       throw (call.error = this.named(error, subject, options.signal));
     } finally {
       Object.assign(call, { durationMs: performance.now() - startMs, attempts: trace.attempts, node: trace.node, retryCause: trace.retryCause });
-      if (call.error !== undefined) channel?.error.publish(call as CallInfo & { error: Error });
+      if (call.error !== undefined) channel?.error.publish(call);
       channel?.asyncStart.publish(call);
       channel?.asyncEnd.publish(call);
       this.#callHook(call);

@@ -84,7 +84,8 @@ function printable(path: string): string {
   let known = 0; // the length of the folders that exist
   for (let end = path.indexOf(sep) + 1; end > 0 && existsSync(path.slice(0, end)); end = path.indexOf(sep, end) + 1) known = end;
   const isFileName = /\.(json|pem|token)$/.test(path) && !/\{|\n|dkv_/.test(path);
-  return isFileName || path.length - known <= MOST_SHOWN_MISSING ? path : `${path.slice(0, known)}(hidden: expected a path, but this may be a secret)`;
+  if (isFileName || path.length - known <= MOST_SHOWN_MISSING) return path;
+  return `${path.slice(0, known)}(hidden: expected a path, but this may be a secret)`;
 }
 
 export class CredentialsFile implements Login {
