@@ -370,7 +370,7 @@ func (c *call) launch(ctx context.Context, a *attempt, now time.Time) {
 		ctx = withValuesOf{context.Background(), ctx}
 		a.isTraced.Store(true) // the client's own transport always reports its connections
 	}
-	a.prepare(ctx, &out, c.lane.isWrite || c.lingers || a.node.silentAt != nil)
+	a.prepare(ctx, &out, c.lane.isWrite || c.lingers || a.node.silentAt != nil || c.record != nil)
 	go a.sendBeside(c.client.transports[c.pool], &c.request, c.answers)
 }
 
@@ -430,11 +430,12 @@ func (c *call) interpret(a *attempt, read func(*reply) error) error {
 	}
 	if a.err != nil {
 		code := ErrUnavailable
-		if a.mayHaveArrived() {
-			code = ErrUnknownOutcome
-		} else if errors.As(a.err, new(refusedCertificate)) {
+		if errors.As(a.err, new(refusedCertificate)) {
 			code = ErrUnauthenticated
+			c.inDoubt = c.inDoubt || a.connections.Load() > 0 // net/http may have dialed to resend it
 			c.client.nodes.avoid(a.node)
+		} else if a.mayHaveArrived() {
+			code = ErrUnknownOutcome
 		}
 		return wrapError(code, "no reply from "+a.node.url.String(), a.err)
 	}

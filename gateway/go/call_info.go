@@ -157,26 +157,31 @@ func (r *callRecord) noteAttempt(n *node) {
 }
 
 func (r *callRecord) noteSilence(n *node) {
-	if r != nil {
-		r.setFailure(n.name + ": no reply")
+	if r == nil {
+		return
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failure = n.name + ": no reply"
 }
 
 // noteEnd takes an attempt that has ended, and its error.
 func (r *callRecord) noteEnd(a *attempt, err error) {
-	switch {
-	case r == nil:
-	case !isTransient(err) && !isAny(err, ErrUnauthenticated):
-		r.setFailure("")
-	case a.err != nil:
-		r.setFailure(a.node.name + ": " + a.err.Error())
-	default:
-		r.setFailure(a.node.name + ": " + unprefixed(err))
+	if r == nil {
+		return
 	}
-}
-
-func (r *callRecord) setFailure(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.failure = text
+	if a.wasResent() {
+		r.info.Attempts += int(a.connections.Load()) - 1
+		r.info.RetryCause = a.node.name + ": the connection broke before the reply"
+	}
+	switch {
+	case !isTransient(err) && !isAny(err, ErrUnauthenticated):
+		r.failure = ""
+	case a.err != nil:
+		r.failure = a.node.name + ": " + a.err.Error()
+	default:
+		r.failure = a.node.name + ": " + unprefixed(err)
+	}
 }

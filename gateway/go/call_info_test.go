@@ -59,6 +59,15 @@ func TestTheHookCountsOnlyAttemptsThatWereMade(t *testing.T) {
 	equal(t, calls(), []string{"ada put 3", "ada put 0", "ada scan 0"})
 }
 
+func TestTheHookCountsWhatNetHTTPResends(t *testing.T) {
+	key, ada := ownPrefix(t)+"k", asTenant(ctx, "ada")
+	c, calls := observed(t, newFakeNode(t, forward, loseReply, forward, loseReply, forward).URL)
+	must(c.Put(ada, key, nil))
+	must(c.Put(ada, key, nil))
+	must(c.Get(ada, key))
+	equal(t, calls(), []string{"ada put 1", "ada put 2", "ada get 2"})
+}
+
 func TestAWorkersRequestsHaveTheContextOfWork(t *testing.T) {
 	c, calls := observed(t, nodeURL)
 	name := ownPrefix(t) + "q"
