@@ -31,6 +31,11 @@ def batch(*operations: tuple[str, ...]) -> str:
     return json.dumps(operations)
 
 
+def secrets_of(*receipts: str) -> list[str]:
+    """A receipt includes its job's id, which is no secret."""
+    return [part for receipt in receipts for part in re.split("[0-9a-f]{24}", receipt)]
+
+
 class HookTest(InterfaceTest):
     def record_of(self, call: Call) -> CallRecord:
         """The call must have succeeded, with one record whose fields agree."""
@@ -75,7 +80,7 @@ class Hook(HookTest):
                 self.assertLessEqual(record.duration_ms, (time.monotonic() - began) * 1000)
         self.assertIn(1, [record.attempts for call in calls for record in call.records])
         self.assertEqual(self.call("background").result(), "[]", "a part of a call was reported too")
-        self.assert_hidden(calls, VALUE, token_in(self.credentials), *(call.value for call in calls if call.verb == "queue_take"))
+        self.assert_hidden(calls, VALUE, token_in(self.credentials), *secrets_of(*(call.value for call in calls if call.verb == "queue_take")))
 
     def test_each_call_has_one_record_with_its_operation_and_key(self) -> None:
         self.check_operations("record")
@@ -204,14 +209,16 @@ class Faults(HookTest):
         relay, losses = self.relays["a"], []
         self.add(VALUE)
         receipt = self.call("queue_take", QUEUE).result()
-        relay.inspect = lambda message: losses.pop() if losses and re.search(rb"shop/lost|shop%2Flost|/v1/receipts/|/v1/batch", message) else None
+        relay.inspect = lambda message: losses.pop() if losses and re.search(rb"shop(/|%2F)(lost|mail)|/v1/receipts/|/v1/batch", message) else None
         calls = []
-        for verb, key, loss in ("increment", "shop/lost/count", Loss.REPLY), ("put", "shop/lost/text", Loss.REPLY), ("queue_finish", QUEUE, Loss.REQUEST):
+        for verb, key, loss in (("increment", "shop/lost/count", Loss.REPLY), ("put", "shop/lost/text", Loss.REPLY),
+                                ("queue_finish", QUEUE, Loss.REQUEST), ("queue_add", QUEUE, Loss.REPLY)):
+            self.call("queue_status", QUEUE).result()  # an HTTP library may silently repeat a request on a reused connection
             losses.append(loss)
             calls.append(self.call(verb, key, VALUE))
             self.assertGreater(self.record_of(calls[-1]).attempts, 1, calls[-1])
-        self.assertEqual((self.stored("shop/lost/"), self.counts()), ({"shop/lost/count": "1", "shop/lost/text": VALUE}, {}))
-        self.assert_hidden(calls, VALUE, receipt)
+        self.assertEqual((self.stored("shop/lost/"), self.counts()), ({"shop/lost/count": "1", "shop/lost/text": VALUE}, {"ready": 1}))
+        self.assert_hidden(calls, VALUE, *secrets_of(receipt))
         relay.reply_delay_s = lambda _: 0.2
         self.assertGreater(self.record_of(self.call("get", self.key)).duration_ms, 100, "the duration has another unit")
 
@@ -228,7 +235,7 @@ class Faults(HookTest):
         calls = [lost, self.call("queue_finish", QUEUE)]
         for call in calls:
             self.assertRegex(self.failure(call).text, f'^queue_finish "{QUEUE}": ')
-        self.assert_hidden(calls, VALUE, first, second)
+        self.assert_hidden(calls, VALUE, *secrets_of(first, second))
 
     def test_interim_responses_are_skipped(self) -> None:
         self.start_node(relayed=True)
