@@ -66,6 +66,14 @@ class Calls(ScenarioTest):
         for verb in "put", "get":
             eventually(lambda: reaches_only_the_primary(verb), f"each {verb} goes to the primary of {shard}", interval_s=0.5)
 
+    def test_replica_reads_reach_every_node_also_one_without_a_stream(self) -> None:
+        self.start_nodes(REPLICATED, relayed=True)
+        self.nodes.wait_healthy()
+        self.relays["b"].strips_upgrades = not self.secure  # with TLS, a node lacks a stream until its topology is read
+        application = self.application(timeout_ms=FAILOVER_TIMEOUT_MS)
+        eventually(lambda: (sent := self.series(application, FAILOVER_TIMEOUT_MS)) and min(sent.values()) >= SERIES // 4,
+                   "each node gets its share of the reads", interval_s=0.5)
+
     def test_calls_go_to_their_primary_and_follow_a_failover(self) -> None:
         self.start_nodes(SPREAD, relayed=True)
         self.nodes.wait_healthy()

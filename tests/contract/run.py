@@ -28,7 +28,7 @@ from worker_test import SideBySide, WorkerTest  # noqa: E402
 GROUPS = {"workers": worker_scenarios.GROUPS, "interface": interface_scenarios.GROUPS}
 MODES = "plain", "secure"
 IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
-CALLS_IN_CI = {"plain": "fallback", "secure": "go_to_their_primary"}
+CALLS_IN_CI = {"plain": "fallback", "secure": "go_to_their_primary|every_node"}
 
 
 def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:

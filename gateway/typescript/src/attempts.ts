@@ -21,6 +21,8 @@ export class Attempts {
   readonly asked = new Set<string>();
   /** The node of the latest attempt. Undefined if the client has held that attempt back. */
   node: string | undefined;
+  /** The node that was chosen, but had no stream. The plain request goes there too, or that node would always lose its turn. */
+  unasked: string | undefined;
   /** Of the latest attempt. */
   route: Route | undefined;
   /** How the next attempt may travel. "stream": the call has a turn only for that. */
@@ -49,6 +51,7 @@ export class Attempts {
   async firstAnswer(attempt: Attempt): Promise<[Attempt, Incoming]> {
     this.#current = attempt;
     this.node = attempt.node;
+    this.unasked = undefined;
     this.asked.delete(attempt.node);
     this.asked.add(attempt.node);
     const answer = await new Promise<[Attempt, Incoming]>((resolve, reject) => {

@@ -317,7 +317,7 @@ export class Nodes {
     signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { urls, token } = (attempts.route = await this.#route(signal));
-    const node = this.#rotation.choose(urls, attempts, this.#preferred(urls, request));
+    const node = this.#rotation.choose(urls, attempts, attempts.unasked === undefined ? this.#preferred(urls, request) : [attempts.unasked]);
     if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
     attempts.node = undefined;
     this.#rotation.admit(node, request.isUrgent ?? false);
@@ -326,6 +326,7 @@ export class Nodes {
     signal?.throwIfAborted();
     const sent = new Stopwatch();
     const call = attempts.way === "plain" ? undefined : request.streamCall;
+    attempts.unasked = node;
     const transfer = this.#dispatch.send(outgoing, call && { call, isRequired: attempts.way === "stream", timeoutMs: leftMs }, this.#hasAnswer);
     attempts.trace?.noteAttempt(node);
     return this.#receive(request, { node, path: request.path, sent, transfer }, attempts, patienceMs, waitMs, signal);
