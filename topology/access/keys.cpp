@@ -18,6 +18,26 @@ constexpr std::string_view kTokenPrefix = "dkv_";
 
 using Z85Buffer = std::array<char, kCurveKeyBytes + 1>;
 
+bool is_token_character(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+         std::string_view("-._~+/=").find(c) != std::string_view::npos;
+}
+
+/// Hides a user's own token in "://USER:TOKEN@". A port and a path with an "@" stay.
+void hide_passwords(std::string& text) {
+  constexpr std::size_t kMaxPortDigits = 5;
+  for (std::size_t at = text.find("://"); at != std::string::npos; at = text.find("://", at + 1)) {
+    const std::size_t colon = text.find_first_of(":/@ ", at + 3);
+    if (colon == std::string::npos || text[colon] != ':') continue;
+    const std::string_view rest = std::string_view(text).substr(colon + 1);
+    const std::string_view password(rest.begin(), std::ranges::find_if_not(rest, is_token_character));
+    if (password.size() < kMinTokenBytes || !rest.substr(password.size()).starts_with('@')) continue;
+    const std::size_t digits = password.find_first_not_of("0123456789");
+    const bool is_port = digits > 0 && digits <= kMaxPortDigits && password[digits] == '/';
+    if (!is_port) text.replace(colon + 1, password.size(), "(hidden)");
+  }
+}
+
 std::string sha256(std::string_view bytes) {
   // Fetched once: looking the algorithm up takes longer than hashing a token.
   static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
@@ -54,12 +74,8 @@ std::uint64_t scoped_id(std::string_view user, std::uint64_t id) {
 std::string new_token() { return std::string(kTokenPrefix) + to_hex(random_key_bytes()); }
 
 Result<void> check_token(std::string_view token) {
-  const auto is_allowed = [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           std::string_view("-._~+/=").find(c) != std::string_view::npos;
-  };
   if (token.size() >= kMinTokenBytes && token.size() <= kMaxTokenBytes &&
-      std::all_of(token.begin(), token.end(), is_allowed))
+      std::all_of(token.begin(), token.end(), is_token_character))
     return {};
   return Error{Errc::bad_request, "a token must have 32 to 256 characters: letters, digits and -._~+/="};
 }
@@ -70,6 +86,7 @@ std::string without_tokens(std::string text) {
     const std::size_t digits = std::min(text.find_first_not_of("0123456789abcdef", at), text.size()) - at;
     if (digits >= kMinTokenBytes) text.replace(at, digits, "(hidden)");
   }
+  hide_passwords(text);
   return text;
 }
 

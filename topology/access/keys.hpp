@@ -25,7 +25,7 @@ std::string new_token();
 /// A token has 32 to 256 characters that an Authorization header can carry. Errors: bad_request, which never
 /// quotes the token.
 Result<void> check_token(std::string_view token);
-/// For messages that quote input: hides whatever looks like a result of new_token(), or most of one.
+/// For messages that quote input: hides most of a result of new_token(), and any token as a URL's password.
 std::string without_tokens(std::string text);
 /// SHA-256. A slow hash would add nothing, because tokens are random.
 std::string hash_token(std::string_view token);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gateway/client/routing/newest_topology.hpp"
+#include "topology/access/keys.hpp"
 #include "topology/codec.hpp"
 #include "topology/inner.hpp"
 
@@ -23,7 +24,8 @@ TopologySource::TopologySource(const std::vector<std::string>& seeds, Transport&
                                std::uint64_t rotation)
     : transport_(transport), rotation_(rotation) {
   for (const std::string& seed : seeds) {
-    if (const auto peer = transport_.peer(seed)) seeds_.push_back(*peer);
+    // Errors quote the seeds, and one with a token is invalid anyway.
+    if (const auto peer = transport_.peer(without_tokens(seed))) seeds_.push_back(*peer);
   }
 }
 

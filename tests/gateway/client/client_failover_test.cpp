@@ -176,6 +176,15 @@ TEST(ClientFailure, ASeedThatIsNoEndpointIsNamedInTheError) {
   EXPECT_NE(put.error().message.find("not an endpoint"), std::string::npos) << put.error().message;
 }
 
+TEST(ClientFailure, AnErrorHidesATokenInASeed) {
+  const std::string token(40, 'x');
+  const auto message_for = [](const std::string& seed) {
+    return Client({.seeds = {seed}, .deadline = kShort}).put("k", "v").error().message;
+  };
+  EXPECT_TRUE(message_for("https://shop:a/" + token + "@host").contains("https://shop:(hidden)@host"));
+  EXPECT_TRUE(message_for("https://host:80/" + token + "@b").contains(token));
+}
+
 TEST(ClientFailure, WithoutATopologyNoMoreGathersThanMayBeInFlight) {
   ClientOptions options = {.seeds = {dead_endpoint()}, .deadline = kShort, .max_in_flight = 10};
   Client client(options);
