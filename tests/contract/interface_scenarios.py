@@ -209,7 +209,7 @@ class Faults(HookTest):
         relay, losses = self.relays["a"], []
         self.add(VALUE)
         receipt = self.call("queue_take", QUEUE).result()
-        relay.inspect = lambda message: losses.pop() if losses and re.search(rb"shop(/|%2F)(lost|mail)|/v1/receipts/|/v1/batch", message) else None
+        relay.inspect = lambda message: losses.pop() if losses and re.search(rb"lost|mail|/v1/receipts/", message) else None
         calls = []
         for verb, key, loss in (("increment", "shop/lost/count", Loss.REPLY), ("put", "shop/lost/text", Loss.REPLY),
                                 ("queue_finish", QUEUE, Loss.REQUEST), ("queue_add", QUEUE, Loss.REPLY)):
