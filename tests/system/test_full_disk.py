@@ -18,6 +18,7 @@ import unittest
 import unittest.mock
 
 import sickness
+from distrikv.releases import NO_SPACE_FOR_OUTCOMES
 from named_machines import CLONE_NEWNS
 from named_machines import isolate
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request
@@ -193,7 +194,7 @@ class FullDisk(SmallDiskTest):
         def is_refused(counters=4000):
             reply = count("busy", next(self.numbers), counters)
             self.assertNotIn(507, statuses(reply))
-            return 429 in statuses(reply) and b"idempotent writes are filling the disk" in reply.body
+            return 429 in statuses(reply) and NO_SPACE_FOR_OUTCOMES.encode() in reply.body
 
         first = count("busy", "first", 10)
         eventually(is_refused, "the largest holder is refused")

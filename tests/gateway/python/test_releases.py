@@ -76,6 +76,25 @@ class BlockingReleases(ReleaseTest):
         client.get_many([low, high])
         self.assertEqual([[one[1:] for one in node.releases] for node in nodes], [[], [(2, 1, 512)]])
 
+    def test_a_write_goes_on_without_its_number_if_the_node_has_no_space_for_outcomes(self):
+        def full(operations, request_id):
+            refusal = [1, 0, request_id, [distrikv.Overloaded.code, releases.NO_SPACE_FOR_OUTCOMES]]
+            return [msgpack.packb(refusal)] if self.fake.names[-1][0] else self.fake.serve(operations, request_id)
+
+        def is_numbered(script, write):
+            self.fake.script = script
+            write()
+            return bool(self.fake.names[-1][0])
+
+        def increment(**options):
+            return lambda: self.writer.increment("n", **options)
+        self.assertFalse(is_numbered(full, increment()))
+        self.assertTrue(is_numbered(self.after(2, refuse(distrikv.Overloaded.code), self.fake.serve), increment()))
+        self.assertTrue(is_numbered(self.after(2, full, self.fake.serve), increment(once="own")))
+        self.assertTrue(is_numbered(self.after(2, full, self.fake.serve), lambda: self.writer.transact(lambda txn: txn.put("k", "v"))))
+        self.assertTrue(is_numbered(self.after(1, refuse(distrikv.UnknownOutcome.code), self.after(2, full, self.fake.serve)), increment()))
+        self.assertEqual(self.fake.records[b"n"], b"4")
+
     def test_never_releases_a_callers_key(self):
         self.assertEqual(self.write_batches(2, once="job"), [])
 
