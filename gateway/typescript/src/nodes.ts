@@ -391,8 +391,8 @@ export class Nodes {
     const late = isSmall ? new Silence(this.#lateMs, () => { this.#rotation.suspect(node); }, startMs) : undefined;
     const cancels = [
       onAbort(signal, () => {
-        if (request.outlastsAbort && (!attempts.awaitsHeaders || attempt.transfer.halfClose?.())) silence.reset();
-        else attempts.interrupt(signal?.reason, isSmall);
+        if (!request.outlastsAbort || attempt.transfer.isUnsent) attempts.interrupt(signal?.reason, isSmall);
+        else if (attempt.transfer.halfClose?.()) silence.reset(); // otherwise the node's wait runs out
       }),
       onAbort(waitMs > 0 ? this.#silenceOf(node) : undefined, () => { if (attempts.awaitsHeaders) giveUp(); }),
     ];

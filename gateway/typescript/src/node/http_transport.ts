@@ -67,8 +67,9 @@ class HttpTransfer implements Transfer {
 
   halfClose(): boolean {
     const { socket, writableFinished } = this.request;
-    if (!writableFinished || socket?.readyState !== "open") return false;
-    if (!this.#hasHeaders) socket.end();
+    if (this.#hasHeaders) return true;
+    if (writableFinished && socket?.readyState === "open") socket.end();
+    else this.abort(); // the node does not have the request
     return true;
   }
 
