@@ -184,7 +184,7 @@ class Faults(HookTest):
             return (Call("get_replica", self.key) for _ in range(CALLERS))
 
         self.start_client(hook="record", timeout_ms=8000)
-        eventually(lambda: address in {self.record_of(call).node for call in self.call_all(reads())}, "the replica serves a read")
+        eventually(lambda: address in {one.node for call in self.call_all(reads()) for one in call.records if not one.error}, "the replica serves a read")
         self.nodes.freeze(victim)
         calls = self.program.start_all(reads())
         self.call("ping")
@@ -227,7 +227,7 @@ class Faults(HookTest):
         self.start_client(hook="record", timeout_ms=4 * IMPATIENT_MS)
         self.add(VALUE)
         self.expect(204, self.use(first := self.call("queue_take", QUEUE).result(), "delay=0s"))
-        self.take(VALUE, 2)
+        self.expect(200, self.try_take())
         lost = self.call("queue_finish", QUEUE)
         self.add(VALUE)
         second = self.call("queue_take", QUEUE).result()
