@@ -115,7 +115,7 @@ class Package(SystemTest):
         [hello], program = MANUAL.examples(), "".join(MANUAL.blocks("js"))
         (self.folder / "hello.mjs").write_text(program.replace("127.0.0.", self.shared.network))
         self.assertEqual(self.output("env", self.url_variable(), *hello.command.split()).splitlines(),
-                         hello.output.splitlines() + re.findall(r"(?m)^console\.log.*; // (.*)", program))
+                         hello.output.splitlines() + re.findall(r"(?m)^ *console\.log.*; // (.*)", program))
 
     def url_variable(self) -> str:
         return f"DISTRIKV_URL=http://{self.shared.hosts['a']}:8080"
