@@ -262,7 +262,7 @@ class Outage(ListsTest):
             fail("b")
             answer = self.get("/v1/queues/shop/")
             self.assertEqual({one["name"]: one["ready"] for one in answer["queues"]}, {queue: 1 for queue in queues if shards[queue] == "s1"})
-            self.assertIn("distrikv status", answer["incomplete"])
+            self.assertEqual(answer["incomplete"], "shard s2 on node b does not answer; run distrikv status")
         self.assertEqual(self.metrics()["list_incomplete"], 1)
         self.nodes.start("b")
         eventually(lambda: "incomplete" not in self.get("/v1/queues/shop/"), "the list is complete again")

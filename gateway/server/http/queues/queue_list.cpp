@@ -9,6 +9,7 @@
 #include "messages/authorizer.hpp"
 #include "messages/try.hpp"
 #include "topology/codec.hpp"
+#include "topology/members.hpp"
 
 namespace dkv::http {
 
@@ -53,11 +54,12 @@ class QueueLister {
       }
       if (const auto counts = jobs::count_jobs(scan_, queue, jobs::now_us())) {
         list_.queues.emplace(name, *counts);
-      } else {
-        note_gap(fmt::format("queue {} could not be counted: {}; run distrikv status", name,
-                             counts.error().message));
+      } else if (list_.incomplete.empty()) {
+        note_gap(fmt::format("queue {} could not be counted: {}", name,
+                             describe_failure(slot_of(queue.base()), counts.error())));
       }
     }
+    if (has_failed_) note_gap("the search failed on a shard; run distrikv status");
     return std::move(list_);
   }
 
@@ -115,15 +117,29 @@ class QueueLister {
 
   /// A scan of all shards fails if one does. That one must not hide the queues of the others.
   void retry_by_shard(std::size_t depth, ScanOptions range, const Error& error) {
-    note_gap(fmt::format("the search failed on a shard: {}; run distrikv status", error.message));
-    if (range.only_shard_of) return;
-    const auto reply = ask_node<rpc::TopologyReply>(context_, rpc::topology_request());
-    const auto topology = reply ? decode_topology(reply->encoded) : reply.error();
+    has_failed_ = true;
+    if (range.only_shard_of) return note_gap(describe_failure(*range.only_shard_of, error));
+    const auto topology = ask_topology();
     std::set<ShardId> shards;
     for (std::uint16_t slot = 0; topology && slot < kWireSlots; ++slot) {
       range.only_shard_of = SlotId{slot};
       if (shards.insert(topology->slots[slot]).second) ranges_.emplace(depth, range);
     }
+  }
+
+  /// The client's own words for a silent shard have only an address.
+  std::string describe_failure(SlotId slot, const Error& error) const {
+    const auto topology = ask_topology();
+    if (!topology) return error.message + "; run distrikv status";
+    const Moved owner = to_primary(*topology, *topology->find_shard(topology->slots[slot.value]));
+    const bool is_silent = error.code == Errc::unavailable || error.code == Errc::repeat;
+    return fmt::format("shard {} on node {} {}; run distrikv status", owner.shard_name, owner.node_name,
+                       is_silent ? "does not answer" : "has failed: " + error.message);
+  }
+
+  Result<Topology> ask_topology() const {
+    DKV_TRY(const auto reply, ask_node<rpc::TopologyReply>(context_, rpc::topology_request()));
+    return decode_topology(reply.encoded);
   }
 
   void note_gap(std::string why) {
@@ -137,6 +153,7 @@ class QueueLister {
   std::multimap<std::size_t, ScanOptions> ranges_;  // still to be searched, by depth
   std::map<std::string, jobs::Queue> found_;
   QueueList list_;
+  bool has_failed_ = false;  // a scan of the search
 };
 
 }  // namespace
