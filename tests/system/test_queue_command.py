@@ -254,6 +254,28 @@ Jobs that are dead:\nID +TRIES +DIED +JOB +ERROR\n{dead} +1 .* ago +[$]'bad.*2J'
         self.assertEqual(self.succeeds(self.run_queue("show", "--ready")), f"{ready[0]}\ta\n{ready[1]}\t\n{ready[2]}\tc\n")
         self.assertEqual([(job["value"], job["worker"]) for job in self.jobs("held")], [("x" + "é" * 100, "web-1:17")])
 
+    def test_a_failing_job_is_found_with_its_error_started_and_cancelled(self):
+        job = self.add("job")
+        line = "100% broken é" + "!" * 100
+        self.succeeds(self.run_queue("work", "--wait", "0", "--pause", "10m", "--", "sh", "-c", f"echo first >&2; echo '{line}' >&2; exit 7"))
+        error = f"exit code 7: {line}"
+        self.assertEqual([one["error"] for one in self.jobs("delayed")], [error])
+        table = rf"ID +TRIES +DUE +JOB +ERROR\n{job} +1 +in .* job +.?exit code 7: 100% broken é!+.?[.]{{3}}\n"
+        self.assertRegex(self.succeeds(self.run_queue("show")), table)
+        self.assertRegex(self.succeeds(self.run_queue("find", job)), rf"^The job is delayed:\n{table}\nIts whole error:\n    {error}\n$")
+        self.assertEqual(self.succeeds(self.run_queue("start", job)), f"started {job}\n")
+        receipt = self.take()
+        found = json.loads(self.succeeds(self.run_queue("find", job, "--json")))
+        self.assertEqual((found["state"], found["tries"], found["error"]), ("held", 2, error))
+        for command in "cancel", "start":
+            self.refused(self.run_queue(command, job), 1, "a worker holds the job")
+        self.assertEqual(self.nodes.http("a", "POST", f"/v1/receipts/{receipt}?dead=true").status, 204)
+        self.refused(self.run_queue("start", job), 1, "the job is dead")
+        self.assertEqual(json.loads(self.succeeds(self.run_queue("cancel", job, "--json"))), {"cancelled": True})
+        for command in "find", "cancel", "start":
+            self.refused(self.run_queue(command, job), 1, "no job with this id")
+            self.refused(self.run_queue(command, ""), 2, "ID")
+
     def test_a_paused_queue_is_listed_as_such_and_until_empty_says_why_it_waits(self):
         self.queue = "päused ?/eu/mail"
         self.add("job")

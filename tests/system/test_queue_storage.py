@@ -130,11 +130,12 @@ class Storage(QueueFaultTest):
 
 
 class FullDisk(SmallDiskTest, QueueFaultTest):
-    def test_takes_are_refused_and_finishes_work(self) -> None:
+    def test_takes_are_refused_and_finishes_and_cancels_work(self) -> None:
         self.nodes = self.small_cluster({"s1": ["a"]})
         for job in "alone", "in a batch", "in a take", "waits":
             self.add(job)
         alone, in_batch, in_take = self.take("alone"), self.take("in a batch"), self.take("in a take")
+        delayed = f"/v1/jobs/{QUEUE}?id={self.add('delayed', 'delay=1h')}"
         other = self.nodes.data("a").parent / "other"
         other.write_bytes(bytes(shutil.disk_usage(other.parent).free - DISK_BYTES // 16 + MIB))
         eventually(lambda: self.put(self.nodes, 1) == 507, "the disk is full")
@@ -143,6 +144,8 @@ class FullDisk(SmallDiskTest, QueueFaultTest):
             self.expect(507, self.try_take(query))
         for query in "hold=1h", "delay=0s":
             self.expect(507, self.use(alone, query))
+        self.expect(507, self.ask("POST", delayed))
+        self.expect(204, self.ask("DELETE", delayed))
         self.expect(204, self.finish(alone))
         self.expect(200, self.transact({"op": "finish_job", "receipt": in_batch}))
         finished = self.expect(200, self.ask("POST", f"/v1/take/{QUEUE}?count=1", in_take.encode()))

@@ -9,6 +9,7 @@ import threading
 from nodes import eventually, launch
 from queue_fault_test import QUEUE, THREE_COPIES, QueueFaultTest
 from rolling_test import RollingTest
+from system_test import RELEASES
 
 TYPESCRIPT_WORKER = """
 import { Client, op } from "./package/dist/index.js";
@@ -75,6 +76,32 @@ class ReleasedQueues(RollingTest, QueueFaultTest):
         self.assertEqual({item.key.decode(): item.value for item in client.scan("done/")},
                          {f"done/{queue}/{job}": b"1" for queue in queues for job in jobs})
         eventually(lambda: not any(any(client.queue(queue).counts()[:4]) for queue in queues), "the queues are empty")
+
+    def test_errors_cancels_and_starts_work_beside_released_nodes_and_clients(self):
+        client = self.released_client(self.nodes)
+        queue, failed = client.queue(QUEUE), {"X-Job-Error": "boom"}
+        for step in self.roll_forth_and_back(self.nodes):
+            if step not in ("forth-a", "back-a"):  # the primary is of one release, and then of the other
+                continue
+            new, old = ("a", "b") if step == "forth-a" else ("b", "a")
+            for taker in new, old:
+                job = self.add("job", via=old)
+                self.expect(204, self.ask("POST", f"/v1/receipts/{self.take('job', via=old)}?delay=0s", headers=failed, via=old))
+                self.expect(204, self.ask("POST", f"/v1/receipts/{self.take('job', 2, via=old)}?delay=1h", headers=failed, via=new))
+                self.expect(200, self.ask("DELETE", f"/v1/dead/{QUEUE}", via=old))  # sweeps errors/
+                target = f"/v1/jobs/{QUEUE}?id={job}"
+                self.assertEqual([self.ask(method, target, via=old).status for method in ("GET", "POST", "DELETE")], [400, 405, 405])
+                self.expect(204, self.ask("POST", target, via=new))
+                self.assertEqual(self.ask("GET", target, via=new).json()["error"], "boom")
+                client.execute_atomically([self.released_package(RELEASES[-1]).finish_job(self.take("job", 3, via=taker))])
+                self.assertEqual(self.keys(), [])
+
+            for method in "POST", "DELETE":
+                job = queue.add("once", delay=3600, once=step)
+                self.expect(204, self.ask(method, f"/v1/jobs/{QUEUE}?id={job}", via=new))
+                self.assertEqual(queue.add("once", delay=3600, once=step), job)
+                self.assertEqual(self.counts(), {"ready": 1} if method == "POST" else {})
+            client.delete(*self.keys())
 
     def test_stored_jobs_last_in_both_directions(self):
         receipts = [self.leave_jobs("old")]

@@ -189,8 +189,13 @@ QueueRequest JobWorker::extension_of(const Job& job) const {
 
 QueueRequest JobWorker::settlement_of(const Job& job, const JobVerdict& verdict) const {
   if (verdict.step == JobStep::finish) return receipt_request(job, "DELETE", "");
-  if (verdict.step == JobStep::give_back)
-    return receipt_request(job, "POST", "?delay=" + in_ms(verdict.delay));
+  if (verdict.step == JobStep::give_back) {
+    QueueRequest request = receipt_request(job, "POST", "?delay=" + in_ms(verdict.delay));
+    // A node keeps only the first line, which is short.
+    const std::string line = verdict.error.substr(0, verdict.error.find('\n'));
+    request.headers += "X-Job-Error: " + client::percent_encoded(line) + "\r\n";
+    return request;
+  }
   if (verdict.step == JobStep::snooze) return receipt_request(job, "POST", "?snooze=" + in_ms(verdict.delay));
   QueueRequest request = receipt_request(job, "POST", "?dead=true");
   request.body = verdict.error;

@@ -29,7 +29,8 @@ constexpr DurationRange kJobTimeLimitRange{kWaitRange.min, kWaitRange.max, "from
 /// With more, one bad job would hold --until-empty for hours.
 constexpr std::int64_t kTriesUntilEmpty = 5;
 constexpr std::int64_t kMostJobsShown = 500;
-constexpr std::chrono::seconds kQueueListTimeout{30};
+/// For the commands that search: for queues, or for a job.
+constexpr std::chrono::seconds kQueueSearchTimeout{30};
 /// An add is safe to resend, so it leaves a node that waits for a frozen primary within the default timeout.
 constexpr std::chrono::milliseconds kAddPatience{2'000};
 /// A large job also gets the time that it needs on a link of 16 kB/s.
@@ -46,6 +47,12 @@ void declare_queue(Usage& usage, std::string& queue) {
 Result<QueueNodes> find_queue_nodes(const GlobalOptions& options, const std::string& queue) {
   DKV_TRY(const ClientOptions client, client_options(options));
   return QueueNodes::find(client, queue);
+}
+
+Result<ClientOptions> options_for_search(const GlobalOptions& options) {
+  DKV_TRY(ClientOptions client, client_options(options));
+  if (!options.timeout) client.deadline = kQueueSearchTimeout;
+  return client;
 }
 
 std::string with_queue_parameter(const std::string& target, const std::string& parameter) {
@@ -149,8 +156,7 @@ class QueueListCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     const bool may_be_queue = jobs::Queue::named(folder_).has_value();
     if (folder_.ends_with('/')) folder_.pop_back();
-    DKV_TRY(ClientOptions client, client_options(options));
-    if (!options.timeout) client.deadline = kQueueListTimeout;
+    DKV_TRY(const ClientOptions client, options_for_search(options));
     DKV_TRY(auto nodes, QueueNodes::find(client, folder_));
     const std::string target = nodes.target("queues") + (folder_.empty() ? "" : "/");
     DKV_TRY(const Json list,
@@ -256,6 +262,87 @@ class QueueShowCommand final : public Command {
   bool with_errors_ = false;
 };
 
+/// What the commands on one job share.
+class OneJobCommand : public Command {
+ protected:
+  void declare(Usage& usage) override {
+    declare_queue(usage, queue_);
+    const auto parse = [](const std::string& id) -> Result<std::string> {
+      if (jobs::is_job_id(id)) return id;
+      return Error{Errc::bad_request, "a job's id has 24 lowercase hex digits"};
+    };
+    usage.parsed("ID", "", id_, parse, "The job's id").required();
+  }
+
+  Result<client::HttpReply> send(const GlobalOptions& options, const char* method,
+                                 const std::string& more_parameters = "") const {
+    DKV_TRY(const ClientOptions client, options_for_search(options));
+    DKV_TRY(auto nodes, QueueNodes::find(client, queue_));
+    const std::string target = nodes.target("jobs") + "?id=" + id_ + more_parameters;
+    return nodes.send({.method = method, .target = target, .patience = client.deadline});
+  }
+
+  Result<int> change(const GlobalOptions& options, const char* method, const std::string& verb) const {
+    if (const auto done = send(options, method); !done) return done.error();
+    return print_answer(options.json, {{verb, true}}, verb + ' ' + id_);
+  }
+
+ private:
+  std::string queue_;
+  std::string id_;
+};
+
+class QueueFindCommand final : public OneJobCommand {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = "find",
+            .summary = "Show a job's state, tries and last error",
+            .details = "It searches the queue for the id. The default of --timeout is 30s.",
+            .examples = "distrikv queue find shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n",
+            .exit_codes = "0 success, 1 no such job, 2 usage error or access denied, 3 cluster unavailable"};
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    const std::string preview = options.json ? "" : "&preview=" + std::to_string(kJobPreviewBytes);
+    DKV_TRY(const Json job, object_in(send(options, "GET", preview)));
+    if (options.json) return print_answer(true, job, "");
+    const auto printed = print_found_job(job);
+    return printed ? Result<int>(kOk) : printed.error();
+  }
+};
+
+class QueueCancelCommand final : public OneJobCommand {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = "cancel",
+            .summary = "Delete a job that no worker holds",
+            .details = "The job may be ready, delayed or dead. The default of --timeout is 30s.",
+            .examples = "distrikv queue cancel shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n",
+            .exit_codes =
+                "0 success, 1 no such job, or it is held, 2 usage error or access denied, 3 cluster "
+                "unavailable or outcome unknown"};
+  }
+
+  Result<int> run(const GlobalOptions& options) override { return change(options, "DELETE", "cancelled"); }
+};
+
+class QueueStartCommand final : public OneJobCommand {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = "start",
+            .summary = "Make a delayed job ready now",
+            .details =
+                "It keeps its id and its tries, and follows the jobs that are ready. A job that is ready "
+                "stays as it is. The default of --timeout is 30s.",
+            .examples = "distrikv queue start shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n",
+            .exit_codes =
+                "0 success, 1 no such job, or it is held or dead, 2 usage error or access denied, 3 cluster "
+                "unavailable, disk full or outcome unknown"};
+  }
+
+  Result<int> run(const GlobalOptions& options) override { return change(options, "POST", "started"); }
+};
+
 template <bool kPauses>
 class QueuePauseCommand final : public Command {
   Help help() const override {
@@ -328,14 +415,15 @@ class QueueReviveCommand final : public Command {
 
 class QueueDropCommand final : public Command {
   Help help() const override {
-    return {.group = &kQueueGroup,
-            .name = "drop",
-            .summary = "Delete a job that was set aside, or all such jobs",
-            .details = "Jobs that are ready, held or delayed stay.",
-            .examples =
-                "distrikv queue drop shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n"
-                "distrikv queue drop shop/mail --all\n",
-            .exit_codes = kDeadJobExitCodes};
+    return {
+        .group = &kQueueGroup,
+        .name = "drop",
+        .summary = "Delete a job that was set aside, or all such jobs",
+        .details = "Jobs that are ready, held or delayed stay; distrikv queue cancel deletes one that waits.",
+        .examples =
+            "distrikv queue drop shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n"
+            "distrikv queue drop shop/mail --all\n",
+        .exit_codes = kDeadJobExitCodes};
   }
 
   void declare(Usage& usage) override {
@@ -426,8 +514,9 @@ class QueueWorkCommand final : public Command {
 }  // namespace
 
 void add_queue_commands(Commands& commands) {
-  add<QueueAddCommand, QueueWorkCommand, QueueListCommand, QueueShowCommand, QueuePauseCommand<true>,
-      QueuePauseCommand<false>, QueueReviveCommand, QueueDropCommand>(commands);
+  add<QueueAddCommand, QueueWorkCommand, QueueListCommand, QueueShowCommand, QueueFindCommand,
+      QueueCancelCommand, QueueStartCommand, QueuePauseCommand<true>, QueuePauseCommand<false>,
+      QueueReviveCommand, QueueDropCommand>(commands);
 }
 
 }  // namespace dkv::cli

@@ -33,6 +33,8 @@ Error error_in_reply(const client::HttpReply& reply, const std::string& node) {
     if (error["code"] == "https_required") return {Errc::unauthenticated, {}};
     if (error["code"] == "unknown_path")
       return {Errc::bad_request, node + " does not serve this request; a proxy may have changed its path"};
+    if (error["code"] == "job_held" || error["code"] == "job_dead")
+      return {Errc::condition_failed, error["message"].get<std::string>()};
     for (auto number = static_cast<int>(kLastErrc); number > 0; --number) {
       const auto code = static_cast<Errc>(number);
       if (error["code"] == std::string(name_of(code))) return {code, error["message"].get<std::string>()};

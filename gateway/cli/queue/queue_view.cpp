@@ -40,6 +40,14 @@ Cell preview_cell(std::string_view start, std::size_t size) {
   return {start.size() >= size ? printable_field(start) : printable(start) + "..."};
 }
 
+/// Each of its lines follows a line end.
+std::string indented_error_of(const Json& job) {
+  std::string text;
+  std::istringstream error(job.value("error", ""));
+  for (std::string line; std::getline(error, line);) text += "\n    " + escape_controls(line, "\t");
+  return text;
+}
+
 }  // namespace
 
 void print_queue_counts(const Json& queues, bool has_names) {
@@ -70,9 +78,11 @@ Result<void> print_job_table(std::string_view state, Json& jobs) {
                : is_dead ? "DIED"
                          : "DUE",
                "WORKER", "JOB", "ERROR"});
+  bool has_errors = is_dead;
   for (Json& job : jobs) {
     DKV_TRY(const auto value, take_bytes(job, "value"));
     const std::string error = job.value("error", "");
+    has_errors = has_errors || !error.empty();
     table.add({{job.value("id", "")},
                job_number_cell(job, "tries"),
                is_held ? job_span_cell(job, "hold_left_ms")
@@ -82,9 +92,18 @@ Result<void> print_job_table(std::string_view state, Json& jobs) {
                preview_cell(utf8_prefix(error, kErrorPreviewBytes), error.size())});
   }
   if (!is_held) table.drop_column("WORKER");
-  if (!is_dead) table.drop_column("ERROR");
+  if (!has_errors) table.drop_column("ERROR");
   table.print();
   return {};
+}
+
+Result<void> print_found_job(const Json& job) {
+  const std::string state = job.value("state", "");
+  print_escaped("The job is " + state + ':');
+  Json jobs = Json::array({job});
+  if (auto printed = print_job_table(state, jobs); !printed) return printed;
+  if (job.value("error", "").size() <= kErrorPreviewBytes) return {};
+  return write_stdout("\nIts whole error:" + indented_error_of(job) + '\n');
 }
 
 Result<void> print_job_lines(Json& jobs, bool json, bool with_errors) {
@@ -92,8 +111,7 @@ Result<void> print_job_lines(Json& jobs, bool json, bool with_errors) {
     std::string text = json ? escape_json_controls(job.dump()) : printable(job.value("id", "")) + '\t';
     DKV_TRY(const auto value, take_bytes(job, "value"));
     if (!json) text += printable(value.value_or(""));
-    std::istringstream error(with_errors && !json ? job.value("error", "") : "");
-    for (std::string line; std::getline(error, line);) text += "\n    " + escape_controls(line, "\t");
+    if (with_errors && !json) text += indented_error_of(job);
     if (auto written = write_stdout(text + '\n'); !written) return written;
   }
   return {};

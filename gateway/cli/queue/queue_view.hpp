@@ -20,6 +20,9 @@ void print_queue_counts(const Json& queues, bool has_names);
 /// `state`: ready, held, delayed or dead. Errors: bad_request if a job is malformed.
 Result<void> print_job_table(std::string_view state, Json& jobs);
 
+/// A job with its `state`, and its whole error. Errors: as above; io_error.
+Result<void> print_found_job(const Json& job);
+
 /// One line for each job: its JSON, or its id and its value. `with_errors`: followed by its whole error.
 /// Errors: as above; io_error.
 Result<void> print_job_lines(Json& jobs, bool json, bool with_errors);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/text/utf8_prefix.hpp"
 #include "messages/once.hpp"
 
 namespace dkv::jobs {
@@ -11,6 +12,8 @@ namespace {
 /// Longer than a primary keeps the outcome of an idempotent write.
 constexpr Ttl kStoredNameTtl{Ttl::Kind::limited, std::uint64_t{15} * 60 * 1000};
 constexpr Condition kIfMissing{Condition::Kind::missing};
+/// A take must not fail at a full quota. With such an error, a dead job is no larger than a held one can be.
+constexpr std::size_t kMaxCauseOfDeathBytes = 240;
 
 Condition if_unchanged(Position version) {
   return version == Position{} ? kIfMissing : Condition{Condition::Kind::version, version};
@@ -25,12 +28,35 @@ void put_job(RequestBuilder& batch, std::string key, OperationResult read) {
   batch.put(std::move(key), std::move(read.value)).content_type = type;
 }
 
-void put_dead_job(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
-                  const Tries& tries, std::string error) {
+void put_tries(RequestBuilder& batch, std::string key, std::uint64_t count, const std::string& error_type,
+               Condition condition = {}) {
+  const std::string_view type = error_type.empty() ? std::string_view() : batch.keep(error_type);
+  batch.put(std::move(key), std::to_string(count), condition).content_type = type;
+}
+
+/// cause_of_death() relies on the order of the puts.
+void put_waiting_job(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+                     const Tries& tries) {
+  put_job(batch, queue.key(job), std::move(read));
+  if (tries.count > 0) put_tries(batch, queue.key(Folder::tries, job.name), tries.count, tries.error_type);
+}
+
+/// A give-back writes the tries right after the job, and their content type between them. A claim writes a
+/// hold before both.
+std::string cause_of_death(const OperationResult& job, const Tries& tries) {
+  const std::string error = tries.error();
+  if (tries.version == Position{job.version.epoch, Seq{job.version.seq.value + (error.empty() ? 1 : 2)}})
+    return error.empty() ? "the job was given back, and had no tries left" : error;
+  const std::string cause = "the hold of the last try ended: its worker crashed, froze or lost the cluster";
+  return error.empty() ? cause : cause + "\nearlier: " + error;
+}
+
+/// Returns the put of the error.
+Operation& put_dead_job(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+                        const Tries& tries, std::string_view error) {
   put_job(batch, queue.key(Folder::dead, job.name), std::move(read));
-  const bool is_short = error.size() <= kShortJobErrorBytes;
-  const Death death{now_us(), tries.count, std::move(error)};
-  batch.put(queue.key(Folder::errors, job.name), death.text()).uses_quota_reserve = is_short;
+  return batch.put(queue.key(Folder::errors, job.name),
+                   Death{now_us(), tries.count, std::string(error)}.text());
 }
 
 }  // namespace
@@ -54,7 +80,9 @@ Operation& RequestBuilder::put(std::string key, std::string value, Condition con
 Tries Tries::of(const OperationResult& read) {
   if (read.code != Errc::ok) return {};
   const std::int64_t count = parse_counter(read.value).value_or(0);
-  return {static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)), read.version};
+  const bool has_error = read.content_type && !error_in_type(*read.content_type).empty();
+  return {static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)), read.version,
+          has_error ? *read.content_type : std::string()};
 }
 
 void add_claim_of(RequestBuilder& batch, const Queue& queue, const JobPath& job, const Tries& tries,
@@ -62,44 +90,60 @@ void add_claim_of(RequestBuilder& batch, const Queue& queue, const JobPath& job,
   batch.add(OpCode::get, queue.key(job)).tells_type = true;
   batch.add(OpCode::check, queue.key(job), {Condition::Kind::exists});
   batch.put(queue.key(Folder::holds, job.name), std::string(worker), kIfMissing).ttl = ttl_of_hold(hold);
-  batch.put(queue.key(Folder::tries, job.name), std::to_string(tries.count + 1), if_unchanged(tries.version));
+  put_tries(batch, queue.key(Folder::tries, job.name), tries.count + 1, tries.error_type,
+            if_unchanged(tries.version));
 }
 
-void add_release(RequestBuilder& batch, const Receipt& receipt, std::uint64_t earlier_tries) {
+void add_release(RequestBuilder& batch, const Receipt& receipt, const Tries& earlier) {
   const Condition is_newest{Condition::Kind::version, receipt.tries_version};
   const std::string tries_key = receipt.queue.key(Folder::tries, receipt.job.name);
-  if (earlier_tries == 0) {
+  if (earlier.count == 0) {
     batch.add(OpCode::remove, tries_key, is_newest);
   } else {
-    batch.put(tries_key, std::to_string(earlier_tries), is_newest);
+    put_tries(batch, tries_key, earlier.count, earlier.error_type, is_newest);
   }
   batch.add(OpCode::remove, receipt.queue.key(Folder::holds, receipt.job.name));
 }
 
 void add_read(RequestBuilder& batch, const Queue& queue, const JobPath& job) {
   batch.add(OpCode::get, queue.key(job)).tells_type = true;
-  batch.add(OpCode::get, queue.key(Folder::tries, job.name));
+  batch.add(OpCode::get, queue.key(Folder::tries, job.name)).tells_type = true;
 }
 
 void add_set_aside(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
-                   const Tries& tries, std::string error) {
+                   const Tries& tries) {
   batch.add(OpCode::check, queue.key(Folder::holds, job.name), kIfMissing);
   batch.add(OpCode::remove, queue.key(Folder::tries, job.name), if_unchanged(tries.version));
   batch.add(OpCode::remove, queue.key(job), if_unchanged(read.version));
-  put_dead_job(batch, queue, job, std::move(read), tries, std::move(error));
+  const std::string cause = cause_of_death(read, tries);
+  put_dead_job(batch, queue, job, std::move(read), tries, utf8_prefix(cause, kMaxCauseOfDeathBytes));
 }
 
-void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, const Tries& tries,
+void add_cancel(RequestBuilder& batch, const Queue& queue, const JobPath& job, Position version) {
+  if (job.is_queued()) batch.add(OpCode::check, queue.key(Folder::holds, job.name), kIfMissing);
+  batch.add(OpCode::remove, queue.key(job), if_unchanged(version));
+  batch.add(OpCode::remove, queue.key(job.is_queued() ? Folder::tries : Folder::errors, job.name));
+}
+
+void add_start(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+               const Tries& tries) {
+  batch.add(OpCode::check, queue.key(Folder::tries, job.name), if_unchanged(tries.version));
+  add_cancel(batch, queue, job, read.version);
+  put_waiting_job(batch, queue, JobPath::make({}, id_of(job.name)), std::move(read), tries);
+}
+
+void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, Tries tries,
                    const GivingBack& how) {
   const Queue& queue = receipt.queue;
   add_finish(batch, receipt);
-  if (how.kind == GivingBack::Kind::set_aside)
-    return put_dead_job(batch, queue, receipt.job, std::move(read), tries, how.error);
-  const JobPath job = JobPath::make(how.delay, id_of(receipt.job.name));
-  put_job(batch, queue.key(job), std::move(read));
-  const std::uint64_t uncounted = how.kind == GivingBack::Kind::snooze ? 1 : 0;
-  if (tries.count > uncounted)
-    batch.put(queue.key(Folder::tries, job.name), std::to_string(tries.count - uncounted));
+  if (how.kind == GivingBack::Kind::set_aside) {
+    put_dead_job(batch, queue, receipt.job, std::move(read), tries, how.error).uses_quota_reserve =
+        how.error.size() <= kShortJobErrorBytes;
+    return;
+  }
+  if (how.kind == GivingBack::Kind::snooze && tries.count > 0) --tries.count;
+  if (std::string type = type_of_error(how.error); !type.empty()) tries.error_type = std::move(type);
+  put_waiting_job(batch, queue, JobPath::make(how.delay, id_of(receipt.job.name)), std::move(read), tries);
 }
 
 void add_extension(RequestBuilder& batch, const Receipt& receipt, std::chrono::milliseconds hold,
@@ -117,8 +161,7 @@ void add_finish(RequestBuilder& batch, const Receipt& receipt) {
 }
 
 void add_drop(RequestBuilder& batch, const Queue& queue, const rpc::ScanItem& dead) {
-  batch.add(OpCode::remove, dead.key, if_unchanged(dead.version));
-  batch.add(OpCode::remove, queue.key(Folder::errors, dead.key.substr(queue.key(Folder::dead).size())));
+  add_cancel(batch, queue, {Folder::dead, dead.key.substr(queue.key(Folder::dead).size())}, dead.version);
 }
 
 void add_revival(RequestBuilder& batch, const Queue& queue, rpc::ScanItem dead) {

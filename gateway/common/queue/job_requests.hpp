@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gateway/common/queue/job_names.hpp"
+#include "gateway/common/queue/last_error.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::jobs {
@@ -35,9 +36,12 @@ class RequestBuilder {
 struct Tries {
   /// From the result of its get.
   static Tries of(const OperationResult& read);
+  /// Of the last try that has failed with one, or empty.
+  std::string error() const { return error_in_type(error_type); }
 
   std::uint64_t count = 0;
   Position version{};  // zero: it is missing
+  std::string error_type{};
 };
 
 /// The places of results, among those of add_claim_of() and add_read().
@@ -49,16 +53,21 @@ inline constexpr std::size_t kClaimedTriesResult = 3;
 inline constexpr std::size_t kClaimOperations = 4;
 void add_claim_of(RequestBuilder& batch, const Queue& queue, const JobPath& job, const Tries& tries,
                   std::chrono::milliseconds hold, std::string_view worker);
-/// Undoes a claim whose taker has gone. `earlier_tries`: the count before it.
-void add_release(RequestBuilder& batch, const Receipt& receipt, std::uint64_t earlier_tries);
+/// Undoes a claim whose taker has gone. `earlier`: the tries before it.
+void add_release(RequestBuilder& batch, const Receipt& receipt, const Tries& earlier);
 /// Reads the job and its tries.
 inline constexpr std::size_t kReadOperations = 2;
 void add_read(RequestBuilder& batch, const Queue& queue, const JobPath& job);
-/// For a job that nobody holds. `read`: the job, as add_read() has found it.
+/// For a job that nobody holds, and whose tries are used. `read`: the job, as add_read() has found it.
 void add_set_aside(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
-                   const Tries& tries, std::string error);
+                   const Tries& tries);
+/// Deletes a job that nobody holds, or a dead one, and ends its receipt.
+void add_cancel(RequestBuilder& batch, const Queue& queue, const JobPath& job, Position version);
+/// Moves a job that nobody holds to the end of the ready ones.
+void add_start(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+               const Tries& tries);
 
-/// Only an error of up to this size may exceed a full quota. Its reserve for jobs allows for no more: see
+/// Only a worker's error of up to this size may exceed a full quota. Its reserve for jobs is limited: see
 /// actors/quota/README.md.
 inline constexpr std::size_t kShortJobErrorBytes = 100;
 
@@ -67,9 +76,9 @@ struct GivingBack {
   enum class Kind : std::uint8_t { retry, snooze, set_aside };
   Kind kind = Kind::retry;
   std::chrono::milliseconds delay{};  // unless it sets the job aside
-  std::string error{};                // if it does
+  std::string error{};                // if it does; optional for a retry
 };
-void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, const Tries& tries,
+void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, Tries tries,
                    const GivingBack& how);
 void add_extension(RequestBuilder& batch, const Receipt& receipt, std::chrono::milliseconds hold,
                    std::string_view worker);

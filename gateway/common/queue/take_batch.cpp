@@ -13,13 +13,6 @@ std::chrono::milliseconds staggered(std::chrono::milliseconds hold, std::minstd_
   return hold + std::chrono::milliseconds(static_cast<std::int64_t>(random()) % (hold.count() / 4 + 1));
 }
 
-/// A give-back writes the tries right after the job. A claim writes a hold between them.
-const char* cause_of_death(const OperationResult& job, const Tries& tries) {
-  if (tries.version == Position{job.version.epoch, Seq{job.version.seq.value + 1}})
-    return "the job was given back, and had no tries left";
-  return "the hold of the last try ended: its worker crashed, froze or lost the cluster";
-}
-
 }  // namespace
 
 TakeBatch::TakeBatch(const Queue& queue, Taker taker)
@@ -46,7 +39,7 @@ rpc::Request TakeBatch::commit_request(std::minstd_rand& random) {
     claim.place = operations.size();
     const JobPath& job = claim.candidate.job;
     if (claim.spent) {
-      add_set_aside(batch, queue_, job, *claim.spent, claim.tries, cause_of_death(*claim.spent, claim.tries));
+      add_set_aside(batch, queue_, job, *claim.spent, claim.tries);
     } else {
       const auto hold = claim.tries.count == 0 ? taker_.hold : staggered(taker_.hold, random);
       add_claim_of(batch, queue_, job, claim.tries, hold, taker_.worker);
@@ -66,7 +59,7 @@ TakeBatch::Committed TakeBatch::on_committed(std::span<OperationResult> results)
     }
     committed.jobs.push_back(
         {{queue_, std::move(claim.candidate.job), results[claim.place + kClaimedTriesResult].version},
-         claim.tries.count + 1,
+         std::move(claim.tries),
          std::move(results[claim.place + kJobResult])});
   }
   return committed;

@@ -32,8 +32,10 @@ struct Taker {
 };
 
 struct TakenJob {
+  std::uint64_t try_number() const { return earlier.count + 1; }
+
   Receipt receipt;
-  std::uint64_t try_number = 1;
+  Tries earlier;
   OperationResult record;
 };
 

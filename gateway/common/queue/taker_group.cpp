@@ -240,7 +240,7 @@ void TakerGroup::on_committed(TakerId id, std::vector<OperationResult>& results)
   }
   if (taker.presence == Presence::gone) {
     RequestBuilder release;
-    for (const TakenJob& job : jobs) add_release(release, job.receipt, job.try_number - 1);
+    for (const TakenJob& job : jobs) add_release(release, job.receipt, job.earlier);
     taker.released = std::move(jobs);
     return send(id, Stage::releasing, std::move(release.request));
   }

@@ -182,7 +182,7 @@ Answer Api::dispatch(const Route* route, const Request& request) const {
   if (route == nullptr) return answer_without_route(request.method, target->path);
   if (auto refusal = refusal_for(request, *target)) return std::move(*refusal);
   auto name = percent_decode(target->path.substr(route->path.size()), false);
-  return route->handler({options_, backend_for(request), answers_, std::move(name), &queue_metrics_}, request, *target);
+  return route->handler({options_, backend_for(request), answers_, std::move(name), &queue_metrics_, &job_moves_}, request, *target);
 }
 
 bool Api::is_sampling() const { return sampler_ != nullptr && sampler_->is_on(); }

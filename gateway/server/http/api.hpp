@@ -6,6 +6,7 @@
 #include "gateway/server/http/kv/batch_request.hpp"
 #include "gateway/server/http/kv/key_api.hpp"
 #include "gateway/server/http/protocol/pages.hpp"
+#include "gateway/server/http/queues/job_moves.hpp"
 #include "gateway/server/http/queues/queue_metrics.hpp"
 #include "gateway/server/http/routes.hpp"
 
@@ -44,6 +45,7 @@ class Api {
 
   KeyApi& keys() { return keys_; }
   ShardNames& shard_names() { return keys_.shard_names(); }
+  JobMoves& job_moves() { return job_moves_; }
 
  private:
   Result<void> check_caller(Request& request, Login& login, bool awaits_body) const;
@@ -61,6 +63,7 @@ class Api {
   const Pages pages_;
   KeyApi keys_;
   mutable QueueMetricsCache queue_metrics_;
+  mutable JobMoves job_moves_{backend_};
 };
 
 }  // namespace dkv::http

@@ -14,6 +14,7 @@
 
 namespace dkv::http {
 
+class JobMoves;
 class QueueMetricsCache;
 
 /// See HttpServerOptions.
@@ -37,6 +38,7 @@ struct Context {
   /// The decoded path after a route's prefix. Errors: bad_request for bad percent-encoding.
   Result<std::string> name = std::string();
   QueueMetricsCache* queue_metrics = nullptr;  // set for a Handler
+  JobMoves* job_moves = nullptr;               // likewise
 };
 
 /// Runs on many threads at once.

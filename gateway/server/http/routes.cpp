@@ -17,6 +17,7 @@
 #include "gateway/server/http/protocol/pages.hpp"
 #include "gateway/server/http/queues/dead_jobs.hpp"
 #include "gateway/server/http/queues/job_api.hpp"
+#include "gateway/server/http/queues/job_by_id.hpp"
 #include "gateway/server/http/queues/job_list.hpp"
 #include "gateway/server/http/queues/queue_handlers.hpp"
 #include "gateway/server/http/queues/queue_metrics.hpp"
@@ -84,6 +85,7 @@ Route job_route(std::string_view path, std::vector<std::string_view> methods) {
       job_route(kReceiptPrefix, {"POST", "DELETE"}),
       {kQueuePrefix, {"GET", "HEAD"}, kUsers, handle_queue_counts, ThreadKind::worker, Route::Kind::scan},
       {kJobsPrefix, {"GET", "HEAD"}, kUsers, handle_list_jobs, ThreadKind::worker, Route::Kind::scan},
+      {kJobsPrefix, {"POST", "DELETE"}, kUsers, handle_job_by_id, ThreadKind::worker, Route::Kind::scan},
       {kPausedPrefix, {"PUT", "DELETE"}, kUsers, handle_pause_queue},
       {kDeadJobsPrefix,
        {"GET", "HEAD"},

@@ -29,7 +29,7 @@ struct Answer {
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
   std::size_t omitted_bytes = 0;  // of the body of a HEAD, which was not read; only for a key
-  bool may_repeat = false;        // a scan has found a shard unavailable, or a range delete has more to do
+  bool may_repeat = false;        // a scan has found a shard unavailable, or the request has more to do
   bool has_progressed = false;    // so the time for repeats starts again
 };
 

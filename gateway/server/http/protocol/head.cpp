@@ -227,6 +227,8 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     return once(name, value, head_.fields.idempotency_key);
   } else if (same_name(name, "X-Worker")) {
     head_.fields.worker = value;
+  } else if (same_name(name, "X-Job-Error")) {
+    head_.fields.job_error = value;
   } else if (same_name(name, "X-Same-Origin")) {
     head_.fields.claims_same_origin = true;
   } else if (same_name(name, "Via")) {

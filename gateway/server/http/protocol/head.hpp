@@ -20,8 +20,6 @@
 
 namespace dkv::http {
 
-struct DeleteProgress;
-
 struct HeadLimits {
   std::size_t head_bytes = std::size_t{64} << 10;  // all lines together
   std::size_t line_bytes = std::size_t{16} << 10;  // one line; the request line among them
@@ -49,6 +47,7 @@ struct Fields {
   std::string_view accept_encoding;
   std::string_view content_md5;
   std::string_view worker;  // X-Worker
+  std::string_view job_error;  // X-Job-Error
   /// The head's lines from the first that has a checksum, and the lines that follow a chunked body.
   std::string_view checksum_lines;
   std::string_view trailer_lines;
@@ -105,8 +104,9 @@ struct Request {
   std::uint64_t sender = 0;    // see Origin::sender
   Caller caller{};             // set by Api::admit()
   TerraformAction terraform = TerraformAction::none;
-  /// The server keeps what this points to while it repeats the request. Null on the event loop.
-  std::shared_ptr<DeleteProgress>* delete_progress = nullptr;
+  /// The server keeps what this points to while it repeats the request. Its type is the handler's. Null on
+  /// the event loop.
+  std::shared_ptr<void>* progress = nullptr;
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
 };

@@ -148,10 +148,11 @@ bool Pages::is_allowed(std::string_view origin) const {
   // What a browser asks before it sends the request itself.
   if (const std::string methods(answer.headers.find("Allow")); !methods.empty()) {
     answer.headers.add("Access-Control-Allow-Methods", methods);
-    answer.headers.add("Access-Control-Allow-Headers",
-                       "Authorization, Content-Digest, Content-MD5, Content-Type, Digest, If-Match, "
-                       "If-None-Match, If-Range, "
-                       "Idempotency-Key, Last-Event-ID, Range, Repr-Digest, X-Session, X-Worker");
+    answer.headers.add(
+        "Access-Control-Allow-Headers",
+        "Authorization, Content-Digest, Content-MD5, Content-Type, Digest, If-Match, "
+        "If-None-Match, If-Range, "
+        "Idempotency-Key, Last-Event-ID, Range, Repr-Digest, X-Job-Error, X-Session, X-Worker");
     answer.headers.add("Access-Control-Max-Age", "600");
   }
   answer.headers.add("Access-Control-Allow-Origin", origin);

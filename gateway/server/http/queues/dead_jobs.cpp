@@ -173,8 +173,7 @@ Result<Answer> change_dead_jobs(const Context& context, const Request& request, 
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"id", "cursor"}); !added) return added.error();
   const std::string* id = parameters.find("id");
-  if (id != nullptr && !jobs::is_job_id(*id))
-    return Error{Errc::bad_request, "the parameter 'id' must be a job's id: 24 lowercase hex digits"};
+  if (id != nullptr && !jobs::is_job_id(*id)) return bad_job_id();
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::put));
   DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
   const bool takes_cursor = parameters.find("cursor") != nullptr || is_released_library(request.fields) ||

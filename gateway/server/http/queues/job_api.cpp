@@ -118,11 +118,15 @@ JobRequestResult read_take_request(const AuthorizedBackend& backend, const Reque
 
 /// `name`: the request's only parameter, which is not `hold`.
 Result<jobs::GivingBack> read_giving_back(std::string_view name, const std::string& value,
-                                          std::string_view body) {
+                                          const Request& request) {
   using Kind = jobs::GivingBack::Kind;
+  const std::string_view body = request.body;
   if (name != "dead") {
     DKV_TRY(const auto delay, jobs::read_delay(value, name));
-    return jobs::GivingBack{name == "snooze" ? Kind::snooze : Kind::retry, delay};
+    if (name == "snooze") return jobs::GivingBack{Kind::snooze, delay};
+    // A malformed header must not keep the job held.
+    const auto error = percent_decode(request.fields.job_error, false);
+    return jobs::GivingBack{Kind::retry, delay, error ? *error : std::string(request.fields.job_error)};
   }
   if (value != "true") return Error{Errc::bad_request, "the parameter 'dead' must be true"};
   if (body.size() > jobs::kMaxJobErrorBytes)
@@ -158,8 +162,7 @@ JobRequestResult read_receipt_request(const AuthorizedBackend& backend, const Re
     DKV_TRY(const std::string worker, read_worker_name(request.fields));
     return extend_hold(receipt, hold, worker);
   }
-  DKV_TRY(jobs::GivingBack how,
-          read_giving_back(given.front(), *parameters.find(given.front()), request.body));
+  DKV_TRY(jobs::GivingBack how, read_giving_back(given.front(), *parameters.find(given.front()), request));
   return give_job_back(std::move(receipt), std::move(how));
 }
 

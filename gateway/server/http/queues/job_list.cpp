@@ -5,6 +5,8 @@
 #include "gateway/common/json/value_writer.hpp"
 #include "gateway/common/queue/job_requests.hpp"
 #include "gateway/server/http/kv/scan.hpp"
+#include "gateway/server/http/queues/job_by_id.hpp"
+#include "gateway/server/http/queues/job_item.hpp"
 #include "gateway/server/http/queues/queue_request.hpp"
 #include "messages/try.hpp"
 
@@ -14,8 +16,6 @@ namespace {
 
 constexpr std::size_t kDefaultJobsListed = 100;
 constexpr std::size_t kUsualJobListBytes = 4096;
-
-enum class JobState : std::uint8_t { ready, held, delayed, dead };
 
 Result<JobState> read_job_state(const std::string* text) {
   if (text == nullptr || *text == "ready") return JobState::ready;
@@ -34,6 +34,7 @@ class JobList {
     std::size_t limit = 0;
     std::size_t preview_bytes = 0;
     JobCursor cursor{};
+    bool is_reversed = false;  // only for dead jobs
   };
 
   /// The first three must outlive it.
@@ -48,12 +49,13 @@ class JobList {
     const auto until = std::chrono::steady_clock::now() + context_.options.call_timeout / 2;
     json_.open_array("items");
     do {
-      DKV_TRY(const std::vector<Found> found, find_jobs());
+      DKV_TRY(const std::vector<Found> found, asked_.is_reversed ? find_newest_dead_jobs() : find_jobs());
       if (const auto written = write_jobs(found); !written) return written.error();
     } while (next_ && listed_ < asked_.limit && bytes_ < kScanPageBytes &&
              std::chrono::steady_clock::now() < until);
     json_.close_array();
     if (next_) json_.plain_text("cursor", JobCursor{*next_, asked_.cursor.began_at}.text());
+    if (asked_.is_reversed) json_.plain_text("as_of", JobCursor{"", asked_.cursor.began_at}.text());
     return json_answer(std::move(json_).finish());
   }
 
@@ -62,6 +64,11 @@ class JobList {
     jobs::JobPath job;
     std::size_t bytes = 0;
   };
+
+  /// Whether a batch that reads so many jobs and bytes may read no more.
+  bool is_full(std::size_t count, std::size_t bytes) const {
+    return listed_ + count == asked_.limit || count == JobItem::kMaxPerBatch || bytes >= kScanPageBytes;
+  }
 
   /// Returns as many as one batch may read, in the order of their names, and moves next_ behind them.
   Result<std::vector<Found>> find_jobs() {
@@ -77,13 +84,33 @@ class JobList {
     std::ranges::sort(found, {}, [](const Found& one) -> const std::string& { return one.job.name; });
     std::size_t count = 0;
     for (std::size_t bytes = 0; count < found.size() && (!next_ || found[count].job.name < *next_); ++count) {
-      if (listed_ + count == asked_.limit || bytes >= kScanPageBytes) {
+      if (is_full(count, bytes)) {
         next_ = found[count].job.name;
         break;
       }
       bytes += found[count].bytes + (state == JobState::dead ? jobs::kMaxJobErrorBytes : 0);
     }
     found.resize(count);
+    return found;
+  }
+
+  /// The same backwards. Here next_ is the last name that has been looked at, and empty at the start.
+  Result<std::vector<Found>> find_newest_dead_jobs() {
+    ScanOptions options = jobs::keys_in(queue_, jobs::Folder::dead, "", asked_.limit);
+    options.reverse = options.with_sizes = true;
+    if (!next_->empty()) options.end = options.prefix + *next_;
+    DKV_TRY(const ScanResult page, scan_(options));
+    std::vector<Found> found;
+    std::size_t bytes = 0;
+    for (const rpc::ScanItem& item : page.items) {
+      if (is_full(found.size(), bytes)) return found;
+      next_ = item.key.substr(options.prefix.size());
+      if (!jobs::is_job_name(*next_) || !asked_.cursor.covers(item.version)) continue;
+      found.push_back({{jobs::Folder::dead, *next_}});
+      bytes += static_cast<std::size_t>(parse_counter(item.value).value_or(0)) + jobs::kMaxJobErrorBytes;
+    }
+    const bool has_more = page.cursor.size() > options.prefix.size();
+    next_ = has_more ? std::optional(page.cursor.substr(options.prefix.size())) : std::nullopt;
     return found;
   }
 
@@ -114,47 +141,22 @@ class JobList {
 
   Result<void> write_jobs(const std::vector<Found>& found) {
     if (found.empty()) return {};
-    const bool is_dead = asked_.state == JobState::dead;
     jobs::RequestBuilder batch;
-    for (const Found& one : found) {
-      Operation& job = batch.add(OpCode::get, queue_.key(one.job));
-      job.tells_type = true;
-      if (asked_.preview_bytes == 0) job.max_value_bytes = 0;
-      batch.add(OpCode::get, queue_.key(is_dead ? jobs::Folder::errors : jobs::Folder::tries, one.job.name));
-      if (!is_dead) batch.add(OpCode::get, queue_.key(jobs::Folder::holds, one.job.name));
-    }
+    for (const Found& one : found) JobItem::add_read(batch, queue_, one.job, asked_.preview_bytes != 0);
     DKV_TRY(const auto results, execute_in_queue(context_, request_, std::move(batch)));
     const std::size_t each = results.size() / found.size();
     for (std::size_t i = 0; i < found.size(); ++i)
-      write_job(found[i].job.name, std::span(results).subspan(i * each, each));
+      write_job({found[i].job, std::span(results).subspan(i * each, each)});
     return {};
   }
 
   /// Skips a job that has changed its state since the scan.
-  void write_job(std::string_view name, std::span<const OperationResult> read) {
-    const OperationResult& job = read[0];
-    const bool is_held = asked_.state != JobState::dead && read[2].code == Errc::ok;
-    if (job.code != Errc::ok || is_held != (asked_.state == JobState::held)) return;
-    const std::string_view value = preview_of(job.value, asked_.preview_bytes);
+  void write_job(const JobItem& item) {
+    if (!item.exists() || item.is_held() != (asked_.state == JobState::held)) return;
     json_.open_object();
-    json_.plain_text("id", jobs::id_of(name));
-    values_.write(json_, value);
-    if (job.content_type && !job.content_type->empty()) json_.text("content_type", *job.content_type);
-    json_.number("size", job.value.size() + job.omitted_bytes);
-    if (asked_.state != JobState::dead) {
-      json_.number("due_at_ms", jobs::time_of(name) / 1000);
-      json_.number("tries", jobs::Tries::of(read[1]).count);
-    } else if (const auto death = jobs::Death::parse(read[1].value)) {
-      json_.text("error", std::string_view(death->error).substr(0, jobs::kMaxJobErrorBytes));
-      json_.number("tries", death->tries);
-      json_.number("died_at_ms", death->time_us / 1000);
-    }
-    if (is_held && !read[2].value.empty())
-      json_.text("worker", std::string_view(read[2].value).substr(0, jobs::kMaxWorkerNameBytes));
-    if (is_held) json_.number("hold_left_ms", read[2].ttl_ms);
+    bytes_ += item.write(json_, values_, asked_.preview_bytes);
     json_.close_object();
     ++listed_;
-    bytes_ += value.size() + read[1].value.size();
   }
 
   const Context& context_;
@@ -172,7 +174,7 @@ class JobList {
 
 Result<Answer> list_jobs(const Context& context, const Request& request, const Target& target, bool is_dead) {
   Parameters parameters;
-  const auto added = is_dead ? parameters.add(target.query, {"limit", "cursor", "preview"})
+  const auto added = is_dead ? parameters.add(target.query, {"limit", "cursor", "preview", "reverse"})
                              : parameters.add(target.query, {"state", "limit", "cursor", "preview"});
   if (!added) return added.error();
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::get));
@@ -180,6 +182,7 @@ Result<Answer> list_jobs(const Context& context, const Request& request, const T
   DKV_TRY(asked.state, is_dead ? JobState::dead : read_job_state(parameters.find("state")));
   DKV_TRY(asked.limit, read_whole_number(parameters, "limit", kMaxScanItems, kDefaultJobsListed));
   DKV_TRY(asked.preview_bytes, read_whole_number(parameters, "preview", kMaxValueBytes, kMaxValueBytes, 0));
+  DKV_TRY(asked.is_reversed, read_flag(parameters, "reverse"));
   DKV_TRY(asked.cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
   return JobList(context, request, queue, std::move(asked)).run();
 }
@@ -187,6 +190,7 @@ Result<Answer> list_jobs(const Context& context, const Request& request, const T
 }  // namespace
 
 Answer handle_list_jobs(const Context& context, const Request& request, const Target& target) {
+  if (has_parameter(target.query, "id")) return handle_job_by_id(context, request, target);
   return answer_of_queue_scan(list_jobs(context, request, target, false));
 }
 

@@ -76,7 +76,7 @@ Answer answer_with_job(jobs::TakenJob& job) {
   Answer answer{200, "", std::move(job.record.value), {}};
   answer.headers.add("X-Receipt", job.receipt.text());
   answer.headers.add("X-Job-Id", jobs::id_of(job.receipt.job.name));
-  answer.headers.add("X-Try", std::to_string(job.try_number));
+  answer.headers.add("X-Try", std::to_string(job.try_number()));
   describe_value(job.record, answer);
   return answer;
 }
@@ -95,7 +95,7 @@ Answer answer_with_jobs(const jobs::TakerGroup::Outcome& outcome, bool is_raw) {
     json.open_object();
     json.plain_text("id", jobs::id_of(job.receipt.job.name));
     json.plain_text("receipt", job.receipt.text());
-    json.number("try", job.try_number);
+    json.number("try", job.try_number());
     is_raw ? json.number("size", job.record.value.size()) : values.write(json, job.record.value);
     if (job.record.content_type) json.text("content_type", *job.record.content_type);
     json.close_object();
@@ -161,7 +161,9 @@ class GiveBack final : public JobStep {
 
   bool prepare_next_attempt(rpc::Reply& reply) override {
     if (const auto error = error_of_step(reply)) {
-      if (error->code != Errc::disk_full || how_.error.size() <= jobs::kShortJobErrorBytes) return false;
+      const bool can_shrink =
+          how_.kind == jobs::GivingBack::Kind::set_aside && how_.error.size() > jobs::kShortJobErrorBytes;
+      if (error->code != Errc::disk_full || !can_shrink) return false;
       how_.error.resize(preview_of(how_.error, jobs::kShortJobErrorBytes).size());
       begin_with_read();
       return true;

@@ -25,20 +25,21 @@ std::string take_last_cursor_part(std::string& bytes) {
   return part;
 }
 
-/// No key of the queue has a higher version, and all later writes do, also after a failover or a migration.
-Result<Position> position_of_queue(const jobs::Scanner& scan, const jobs::Queue& queue) {
+}  // namespace
+
+Result<ShardPositions> position_of_queue(const jobs::Scanner& scan, const jobs::Queue& queue) {
   ScanOptions options;
   options.prefix = queue.pause_key();
   options.keys_only = true;
   options.session = std::make_shared<Session>();
   options.session_is_place = false;
   if (const auto page = scan(options); !page) return page.error();
-  Position newest;
-  for (const auto& [shard, position] : options.session->seen) newest = std::max(newest, position);
-  return newest;
+  return options.session->seen;
 }
 
-}  // namespace
+Error bad_job_id() {
+  return {Errc::bad_request, "the parameter 'id' must be a job's id: 24 lowercase hex digits"};
+}
 
 Result<jobs::Queue> admitted_queue(const Context& context, const Request& request, OpCode code) {
   if (!request.body.empty()) return no_body_expected();
@@ -88,7 +89,10 @@ Result<JobCursor> JobCursor::read(const Parameters& parameters, const jobs::Scan
       return Error{Errc::bad_request,
                    "the parameter 'cursor' is invalid; use the cursor of the previous answer"};
   }
-  DKV_TRY(cursor.began_at, began_at ? Result<Position>(*began_at) : position_of_queue(scan, queue));
+  cursor.began_at = began_at.value_or(Position{});
+  if (began_at) return cursor;
+  DKV_TRY(const ShardPositions now, position_of_queue(scan, queue));
+  for (const auto& [shard, position] : now) cursor.began_at = std::max(cursor.began_at, position);
   return cursor;
 }
 

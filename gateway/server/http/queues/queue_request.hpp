@@ -22,6 +22,11 @@ Answer answer_of_queue_scan(Result<Answer> answer);
 Result<std::vector<OperationResult>> execute_in_queue(const Context& context, const Request& request,
                                                       jobs::RequestBuilder batch);
 
+/// No key of the queue has a higher version, and all later writes do, also after a failover or a migration.
+Result<ShardPositions> position_of_queue(const jobs::Scanner& scan, const jobs::Queue& queue);
+
+Error bad_job_id();
+
 /// Text is cut between characters, so that it stays text.
 std::string_view preview_of(std::string_view value, std::size_t bytes);
 

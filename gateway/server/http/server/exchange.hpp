@@ -67,7 +67,7 @@ class Exchange {
   std::uint64_t sender = 0;  // see Origin::sender
   std::uint64_t order = 0;   // shards run the calls with the same number in order; 0: none
   std::optional<std::chrono::steady_clock::time_point> repeats_until;  // of a scan that has paused
-  std::shared_ptr<DeleteProgress> delete_progress;                     // stale without `repeats_until`
+  std::shared_ptr<void> progress;                                      // stale without `repeats_until`
   /// The connection was reset, or its input has waited through a stall of the loop. A close is then not taken
   /// for a half-close: the client may have given up, and written the key again.
   bool may_be_cancelled = false;

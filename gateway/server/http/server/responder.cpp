@@ -59,12 +59,12 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
     return begin_key(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::job) return begin_job(request, *target, exchange, connection, output);
-  if (!exchange.repeats_until) exchange.delete_progress.reset();
-  if (exchange.may_be_cancelled && !request.is_read()) {
+  if (!exchange.repeats_until) exchange.progress.reset();
+  if (exchange.may_be_cancelled && (!request.is_read() || exchange.progress)) {
     exchange.repeats_until.reset();
-    if (exchange.delete_progress) {
+    if (exchange.progress) {
       const Error why{Errc::unavailable,
-                      "the range delete has stopped, because the client has closed its connection"};
+                      "the request has stopped, because the client has closed its connection"};
       append_answer(answer_to(why), false, connection, date_.now(), output);
     } else {
       refuse_cancelled(connection, output);
@@ -72,7 +72,7 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
     return {};
   }
   request.sender = exchange.sender;
-  request.delete_progress = &exchange.delete_progress;
+  request.progress = &exchange.progress;
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   if (route->kind == Route::Kind::upgrade) return upgrade(*route, request, connection, output);
   return run_httplib(request, exchange, connection, output);
@@ -257,7 +257,7 @@ Responder::Outcome Responder::run_httplib(const Request& request, Exchange& exch
       exchange.repeats_until = until;
       outcome.need = {&shared_.scans, 0};
     } else {
-      exchange.delete_progress.reset();
+      exchange.progress.reset();
       outcome.need = find_room(route, request, answer.body.size(), exchange.room);
     }
     if (outcome.need) answer.body.clear();

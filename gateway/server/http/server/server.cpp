@@ -240,6 +240,7 @@ void HttpServer::stop() {
 
 void HttpServer::tell(const WatchNews& news) {
   if (impl_->loops_.empty()) return;
+  if (http::JobMoves::owns(news.watch)) return impl_->api_.job_moves().tell(news);
   if (!http::PrefixWaits::owns(news.watch)) return impl_->streams_->tell(news);
   impl_->loops_.at(http::PrefixWaits::loop_of(news.watch))->tell(news);
 }

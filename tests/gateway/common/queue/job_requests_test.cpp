@@ -28,5 +28,19 @@ TEST(JobRequests, AnAddWhoseNameIsUnknownHasHadNoEffect) {
   EXPECT_EQ(stored_name(results, proposed).error().code, Errc::reused);
 }
 
+/// Otherwise the job would lose its error when its taker hangs up.
+TEST(JobRequests, AClaimAndItsReleaseKeepTheLastError) {
+  const Receipt receipt{*Queue::named("mail"), JobPath::make({}), {Epoch{1}, Seq{9}}};
+  const Tries tries{2, {Epoch{1}, Seq{5}}, type_of_error("boom")};
+  RequestBuilder claim;
+  add_claim_of(claim, receipt.queue, receipt.job, tries, kMinJobHold, "");
+  EXPECT_EQ(claim.request.operations[kClaimedTriesResult].value, "3");
+  EXPECT_EQ(claim.request.operations[kClaimedTriesResult].content_type, tries.error_type);
+  RequestBuilder release;
+  add_release(release, receipt, tries);
+  EXPECT_EQ(release.request.operations.front().value, "2");
+  EXPECT_EQ(release.request.operations.front().content_type, tries.error_type);
+}
+
 }  // namespace
 }  // namespace dkv::jobs

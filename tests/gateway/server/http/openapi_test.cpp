@@ -97,11 +97,13 @@ class OpenApi : public SecureServerTest {
     return asked;
   }
 
-  /// Gives the queue a job to take and a dead one.
+  /// Gives the queue a job to take, a delayed one and a dead one.
   void adapt_to_queue(Question& asked) {
     ServerTest::ask("POST", "/v1/queues/mail", "job");
     const std::string id = doc.at(Json::json_pointer("/components/parameters/DeadJobId/example"));
     ServerTest::ask("PUT", "/v1/kv/%7Bmail%7D.queue/dead/1790000000000000-" + id + "?forward=true", "job");
+    const std::string delayed = doc.at(Json::json_pointer("/components/parameters/JobId/example"));
+    ServerTest::ask("PUT", "/v1/kv/%7Bmail%7D.queue/later/9000000000000000-" + delayed + "?forward=true", "job");
     const bool needs_receipt = asked.target.ends_with("{receipt}");
     asked.target.erase(asked.target.find('{'));
     asked.target += needs_receipt ? ServerTest::ask("POST", "/v1/take/mail").header("x-receipt") : "mail";
