@@ -640,7 +640,7 @@ class ClientTest(FakeNodeTest):
 
     def test_a_delete_of_many_that_was_not_answered_is_sent_again(self):
         node = self.node()
-        client = self.client(node, timeout=ANSWER_TIMEOUT, exactly_once=False)
+        client = self.client(node, timeout=ANSWER_TIMEOUT)
         client.execute([distrikv.put(b"k%d" % i, b"v") for i in range(5)])
         node.script = self.after(1, lambda operations, request_id: [], node.serve)
         self.assertEqual(client.delete_all("k"), 5)

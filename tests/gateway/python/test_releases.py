@@ -95,6 +95,10 @@ class BlockingReleases(ReleaseTest):
         self.assertTrue(is_numbered(self.after(1, refuse(distrikv.UnknownOutcome.code), self.after(2, full, self.fake.serve)), increment()))
         self.assertEqual(self.fake.records[b"n"], b"4")
 
+    def test_a_range_delete_stores_no_outcomes(self):
+        self.writer.put("k", "v")
+        self.assertEqual((self.writer.delete_all("k"), self.fake.names[-1]), (1, (0, 0)))
+
     def test_never_releases_a_callers_key(self):
         self.assertEqual(self.write_batches(2, once="job"), [])
 
