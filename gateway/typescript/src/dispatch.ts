@@ -39,7 +39,8 @@ export class Dispatch {
 
   /** It or its `response` may throw NotCarried. Without `hasAnswer` this may be a program's only call, which needs no topology. */
   send(request: Outgoing, use: StreamUse | undefined, hasAnswer: boolean): Transfer {
-    const ready = use && this.readyStream(request.node);
+    const hasSameToken = this.#streaming.get(request.node)?.target.headers.Authorization === request.headers.Authorization; // a file's can change
+    const ready = use && hasSameToken && this.readyStream(request.node);
     if (ready) return ready.send(use.call, use.timeoutMs);
     if (this.sources !== "none" && request.node.startsWith("http:")) return this.check.send(request, () => this.#start(request, use));
     const transfer = this.#start(request, use);
