@@ -127,13 +127,13 @@ test("requests have a User-Agent, as those of fetch do", async (t) => {
   assert.equal(node.calls[0].request.headers["user-agent"], "distrikv");
 });
 
-test("a worker that stops runs the jobs of an answer that was under way", async (t) => {
+test("a worker that stops gives back the jobs of an answer that was under way", async (t) => {
   const answer = `${JSON.stringify({ jobs: [{ id: "1", receipt: "r", try: 1, size: 3 }] })}\njob`;
   const [stop, requests, ran] = [new AbortController(), [], []];
   // The answer to the take crosses the worker's close.
   const server = createServer({ allowHalfOpen: true }, (socket) => socket.on("error", ignore).once("data", (request) => {
-    const reply = (body) => socket.end(`HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
-    if (requests.push(request) > 1) return reply('{"finished":[204],"jobs":[]}\n');
+    const reply = (body) => socket.end(`HTTP/1.1 ${body ? 200 : 204} OK\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    if (requests.push(String(request).split(" ")[1]) > 1) return reply("");
     socket.on("end", () => reply(answer));
     return stop.abort();
   }));
@@ -141,5 +141,5 @@ test("a worker that stops runs the jobs of an answer that was under way", async 
   t.after(() => server.close());
   const client = connect({ nodes: `http://127.0.0.1:${server.address().port}`, checkCluster: false });
   await client.queue("mail").work(({ value }) => { ran.push(value); }, { signal: stop.signal });
-  assert.deepEqual([ran, requests.length], [["job"], 2]);
+  assert.deepEqual([ran, requests.slice(1)], [[], ["/v1/receipts/r?snooze=0ms"]]);
 });

@@ -120,7 +120,10 @@ export class Worker {
     forgetStop();
     stopTimer?.();
     this.#isTaking = false;
-    this.#receive(jobs, slots);
+    // The jobs of a take that was withdrawn may have been added well after the stop.
+    const late = signal.aborted ? jobs.splice(0) : [];
+    for (const job of late) void this.#return(job, snoozing(0));
+    this.#receive(jobs, slots - late.length);
   }
 
   #waitMs(): number {
