@@ -14,6 +14,7 @@ if(NOT DKV_DIFF_JS)
 endif()
 
 set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js heartbeat.js login.js main.js poll.js route.js theme.js
+  token.js
   cluster/activity.js cluster/charts.js cluster/commands.js cluster/nodes.js cluster/rates.js cluster/ring.js cluster/summary.js
   cluster/findings.js cluster/requests.js cluster/tables.js cluster/view.js
   keys/conflict.js keys/delete_prefix.js keys/difference.js keys/editor.js keys/file_lock.js keys/formats.js keys/list.js keys/live.js

@@ -267,4 +267,5 @@ declare class Chart {
   data: { datasets: ChartDataset[] };
   options: { scales: { x: { min: number; max: number } } };
   update(): void;
+  destroy(): void;
 }

@@ -1,9 +1,9 @@
 // Requests to the node that served the page. All URLs are relative, so a proxy may add a path prefix.
 
 import { queryOf } from "./bytes.js";
+import { getToken } from "./token.js";
 
 const BASE = new URL("..", location.href);
-const TOKEN_ITEM = `distrikv token ${BASE.pathname}`;
 /** Longer than any wait on the node. Covers the response's head only, so streams and large values may take longer. */
 const TIMEOUT_MS = 30_000;
 /** A request's body adds to its timeout at this rate, 256 kbit/s. */
@@ -36,16 +36,19 @@ export class ApiError extends Error {
 /** Fires "unauthenticated" when the node rejects the token. */
 export const session = new EventTarget();
 
-/**
- * Keeps the token until the tab closes.
- * @param {string | null} token
- */
-export function setToken(token) {
-  if (token === null) sessionStorage.removeItem(TOKEN_ITEM);
-  else sessionStorage.setItem(TOKEN_ITEM, token);
-}
+const signIn = new AbortController();
+/** Once it is aborted, the page shows only the sign-in form until it is loaded again. */
+export const signedOut = signIn.signal;
 
-export const hasToken = () => sessionStorage.getItem(TOKEN_ITEM) !== null;
+/** @param {() => void} cleanUp */
+export const onSignOut = (cleanUp) => signedOut.addEventListener("abort", cleanUp, { once: true });
+
+/** Ends all requests, also those that are receiving a body, and refuses new ones. */
+export function endSession() {
+  site.nodes = [];
+  site.nodeName = undefined;
+  signIn.abort();
+}
 
 /** @param {string} method */
 const noAnswer = (method) => new ApiError(0, site.silence() + (method === "GET" ? "" : " The change may or may not have been made."));
@@ -75,15 +78,16 @@ async function errorOf(method, response) {
  * @param {string} method
  * @param {string} path Without a leading slash.
  * @param {Query} query
- * @param {{headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal}} options
+ * @param {{headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal, newToken?: string}} options
+ *   Only a request with `newToken` is sent after a sign-out.
  */
-export async function request(method, path, query = {}, { headers = {}, body, signal } = {}) {
-  signal?.throwIfAborted();
+export async function request(method, path, query = {}, { headers = {}, body, signal, newToken } = {}) {
+  const ended = AbortSignal.any([signal ?? [], newToken ? [] : signedOut].flat());
+  ended.throwIfAborted();
   const url = new URL(path, BASE);
   url.search = queryOf(query);
-  const token = sessionStorage.getItem(TOKEN_ITEM);
+  const token = newToken ?? getToken();
   const cancel = new AbortController();
-  signal?.addEventListener("abort", () => cancel.abort(), { once: true });
   unanswered.add(cancel);
   const timer = setTimeout(() => cancel.abort(), TIMEOUT_MS + (body?.length ?? 0) / SLOWEST_UPLOAD_BYTES_PER_MS);
   const response = await fetch(url, {
@@ -91,13 +95,13 @@ export async function request(method, path, query = {}, { headers = {}, body, si
     headers: { "X-Same-Origin": "1", ...(token && { Authorization: `Bearer ${token}` }), ...headers },
     body: body && new Blob([/** @type {BlobPart} */ (body)]),
     cache: "no-store",
-    signal: cancel.signal,
+    signal: AbortSignal.any([cancel.signal, ended]),
   }).catch(() => undefined);
   clearTimeout(timer);
   unanswered.delete(cancel);
-  signal?.throwIfAborted();
+  ended.throwIfAborted();
   if (!response) throw noAnswer(method);
-  if (response.status === 401) session.dispatchEvent(new Event("unauthenticated"));
+  if (response.status === 401 && !newToken) session.dispatchEvent(new Event("unauthenticated"));
   if (!response.ok && response.status !== 304) throw await errorOf(method, response);
   return response;
 }

@@ -1,12 +1,13 @@
 // Confirmations and short notifications.
 
-import { messageOf } from "./api.js";
+import { messageOf, signedOut } from "./api.js";
 import { banner, button, find, h, patch } from "./dom.js";
 
 const TOAST_MS = 5000;
 
 /** @param {string} text */
 export function toast(text) {
+  if (signedOut.aborted) return;
   const element = h("div", { class: "toast" }, text);
   find("#toasts").append(element);
   setTimeout(() => element.remove(), TOAST_MS);
@@ -50,6 +51,7 @@ export function confirmAction({ title, body, verb, isDestructive, prepare, run }
     }
   }
 
+  signedOut.addEventListener("abort", () => (dialog.close(), dialog.remove()), { signal: closed.signal });
   document.body.append(dialog);
   dialog.showModal();
   prepare?.(closed.signal).then((isReady) => (accept.disabled = !isReady), report);

@@ -1,5 +1,7 @@
 // Builds and updates elements. Strings always become text nodes, never markup.
 
+import { onSignOut } from "./api.js";
+
 /** @typedef {Node | string | false | null | undefined} Child */
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: Event) => unknown)>} Attributes */
 
@@ -125,7 +127,9 @@ export function placeholder(text) {
 export function download(bytes, fileName) {
   const url = URL.createObjectURL(new Blob([/** @type {BlobPart} */ (bytes)], { type: "application/octet-stream" }));
   h("a", { href: url, download: fileName }).click();
-  setTimeout(() => URL.revokeObjectURL(url), 60_000);
+  const revoke = () => URL.revokeObjectURL(url);
+  setTimeout(revoke, 60_000);
+  onSignOut(revoke);
 }
 
 const ICONS = {

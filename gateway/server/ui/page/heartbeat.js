@@ -1,8 +1,9 @@
 // Asks the node every second who the user is. So the page notices a node that has died or frozen, new grants, and the end of a token.
 
-import { abortRequests, getJson, messageOf, site, statusOf } from "./api.js";
-import { banner, find, h, patch } from "./dom.js";
+import { abortRequests, getJson, messageOf, onSignOut, site, statusOf } from "./api.js";
+import { banner, button, find, h, patch } from "./dom.js";
 import { poll } from "./poll.js";
+import { getToken } from "./token.js";
 
 const BEAT_MS = 1000;
 const SILENT_AFTER_MS = 3000;
@@ -16,9 +17,16 @@ function markStale(warning) {
   find("main").classList.toggle("disconnected", !!warning);
 }
 
-function silenceBanner() {
-  const links = site.nodes.filter(({ name }) => name !== site.nodeName)
-    .flatMap(({ name, http }, index) => [index === 0 ? " Open another node: " : ", ", h("a", { href: `${location.protocol}//${http}/ui/${location.hash}` }, name)]);
+/**
+ * Another node's page cannot end the sign-in here. So a user with a token gets buttons, which cannot be followed without `leave`.
+ * @param {((url: string) => void) | undefined} leave
+ */
+function silenceBanner(leave) {
+  const links = site.nodes.filter(({ name }) => name !== site.nodeName).flatMap(({ name, http }, index) => {
+    const url = `${location.protocol}//${http}/ui/${location.hash}`;
+    return [index > 0 ? ", " : leave ? " Sign out and open another node: " : " Open another node: ",
+      leave ? button(name, () => leave(url), { class: "small" }) : h("a", { href: url }, name)];
+  });
   return banner("bad", h("b", {}, site.silence()), " What you see may be out of date.", ...links);
 }
 
@@ -31,11 +39,13 @@ async function learnSite({ role }) {
   site.nodeName = role === "user" ? site.nodes.find(({ http }) => http === location.host)?.name : (await getJson("v1/status")).node;
 }
 
-/** @param {Account} account Is kept current. @param {() => void} onNewGrants */
-export function startHeartbeat(account, onNewGrants) {
+/** @param {Account} account Is kept current. @param {() => void} onNewGrants @param {(url: string) => void} signOutAndOpen */
+export function startHeartbeat(account, onNewGrants, signOutAndOpen) {
+  const markSilent = () => markStale(silenceBanner(getToken() ? signOutAndOpen : undefined));
+  onSignOut(() => markStale());
   const learning = poll(SITE_REFRESH_MS, () => learnSite(account));
   const beating = poll(BEAT_MS, async () => {
-    const timers = [setTimeout(() => markStale(silenceBanner()), SILENT_AFTER_MS), setTimeout(abortRequests, GIVE_UP_MS)];
+    const timers = [setTimeout(markSilent, SILENT_AFTER_MS), setTimeout(abortRequests, GIVE_UP_MS)];
     /** @type {Account} */
     const { role, grants } = await getJson("v1/whoami").finally(() => timers.forEach(clearTimeout));
     markStale();
@@ -47,7 +57,7 @@ export function startHeartbeat(account, onNewGrants) {
       onNewGrants();
     }
   }, (error) => {
-    if (statusOf(error) === 0) markStale(silenceBanner());
+    if (statusOf(error) === 0) markSilent();
     if (statusOf(error) !== 401) return;
     markStale(banner("bad", `${messageOf(error)} Reload the page to sign in.`));
     beating.abort(); // the node logs each refusal

@@ -1,7 +1,8 @@
 // Finds out who the user is. On a secure node, asks for a token.
 
-import { getJson, hasToken, messageOf, setToken, sleep, statusOf } from "./api.js";
+import { getJson, messageOf, request, sleep, statusOf } from "./api.js";
 import { banner, field, h, input, patch } from "./dom.js";
+import { forgetToken, getToken, needsToken, setToken } from "./token.js";
 
 /**
  * Accepts a token, or a credentials file that holds one.
@@ -13,9 +14,9 @@ function tokenIn(pasted) {
   return token;
 }
 
-/** @param {HTMLElement} main @param {string | false} reason Why the last token has ended. @returns {Promise<Account>} */
-function askForToken(main, reason) {
-  setToken(null);
+/** @param {HTMLElement} main @param {string} [reason] Why the last token has ended. @returns {Promise<Account>} */
+export function askForToken(main, reason) {
+  forgetToken();
   const token = input({ type: "password", name: "token", autocomplete: "current-password", required: true });
   const problem = h("div", {}, reason && banner("warning", h("b", {}, "You were signed out. "), reason));
   const form = h("form", { class: "card login" },
@@ -29,10 +30,12 @@ function askForToken(main, reason) {
     form.onsubmit = async (event) => {
       event.preventDefault();
       try {
-        setToken(tokenIn(token.value));
-        resolve(await getJson("v1/whoami"));
+        const newToken = tokenIn(token.value);
+        const account = await (await request("GET", "v1/whoami", {}, { newToken })).json();
+        forgetToken();
+        setToken(newToken);
+        resolve(account);
       } catch (error) {
-        setToken(null);
         patch(problem, banner("bad", messageOf(error)));
         token.select();
       }
@@ -46,11 +49,14 @@ function askForToken(main, reason) {
  * @returns {Promise<Account>}
  */
 export async function logIn(main) {
+  // Back loads the page from the browser's cache, so its node may be frozen.
+  const [load] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+  if (load?.type === "back_forward" && needsToken()) return askForToken(main);
   for (;;) {
     try {
       return await getJson("v1/whoami");
     } catch (error) {
-      if (statusOf(error) === 401) return askForToken(main, hasToken() && messageOf(error));
+      if (statusOf(error) === 401) return askForToken(main, getToken() && messageOf(error));
       patch(main, banner("bad", `${messageOf(error)} Retrying…`));
       await sleep(1000);
     }

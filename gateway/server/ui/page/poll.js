@@ -1,17 +1,17 @@
 // Keeps a view current while the page is visible.
 
-import { messageOf, sleep } from "./api.js";
+import { messageOf, signedOut, sleep } from "./api.js";
 import { banner, h, patch, placeholder } from "./dom.js";
 
 /**
- * Calls `refresh` at once, and `intervalMs` after each end, until the result is aborted.
+ * Calls `refresh` at once, and `intervalMs` after each end, until the result is aborted or the user signs out.
  * @param {number} intervalMs
  * @param {(stopped: AbortSignal) => unknown} refresh
  * @param {(error?: unknown) => void} [onStale] Called after a failure, and without an error when a hidden page skips a refresh.
  */
 export function poll(intervalMs, refresh, onStale) {
   const polling = new AbortController();
-  (async ({ signal }) => {
+  (async (signal) => {
     while (!signal.aborted) {
       try {
         await (document.hidden ? onStale?.() : refresh(signal));
@@ -20,7 +20,7 @@ export function poll(intervalMs, refresh, onStale) {
       }
       await sleep(intervalMs);
     }
-  })(polling);
+  })(AbortSignal.any([polling.signal, signedOut]));
   return polling;
 }
 

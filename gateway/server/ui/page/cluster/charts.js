@@ -1,5 +1,6 @@
 // Live charts of the last five minutes, drawn by Chart.js. The history starts when the page is opened.
 
+import { onSignOut } from "../api.js";
 import { card, h, patch } from "../dom.js";
 import { clock, compact } from "../format.js";
 
@@ -75,6 +76,7 @@ export class LiveChart {
       backgroundColor: () => `${themeColor(color)}1f`,
     }));
     this.#chart = new Chart(canvas, { type: "line", data: { datasets }, options: chartOptions(unit, style) });
+    onSignOut(() => this.#chart.destroy());
   }
 
   clear() {
