@@ -13,13 +13,13 @@ if(NOT DKV_DIFF_JS)
     "or pass -DDKV_DIFF_JS=/path/to/diff.js")
 endif()
 
-set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js heartbeat.js login.js main.js poll.js route.js theme.js
-  token.js
+set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js heartbeat.js login.js main.js poll.js
+  positions.js route.js theme.js token.js
   cluster/activity.js cluster/charts.js cluster/commands.js cluster/nodes.js cluster/rates.js cluster/ring.js cluster/summary.js
   cluster/findings.js cluster/requests.js cluster/tables.js cluster/view.js
   keys/conflict.js keys/delete_prefix.js keys/difference.js keys/editor.js keys/file_lock.js keys/formats.js keys/list.js keys/live.js
   keys/queue_keys.js keys/store.js keys/usage.js keys/value_field.js keys/view.js leases/view.js
-  queues/commands.js queues/counts.js queues/jobs.js queues/view.js)
+  queues/commands.js queues/counts.js queues/jobs.js queues/one_job.js queues/view.js)
 list(TRANSFORM names PREPEND page/ OUTPUT_VARIABLE paths)
 add_custom_command(OUTPUT files.cpp
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=files.cpp -DPAGE=${CMAKE_CURRENT_SOURCE_DIR}/page "-DNAMES=${names}"

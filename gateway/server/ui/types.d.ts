@@ -211,12 +211,17 @@ type JobState = "ready" | "held" | "delayed" | "dead";
 
 interface QueueCounts extends Record<JobState, number> {
   oldest_age_ms?: number;
+  oldest_ready_age_ms?: number;
   capped?: boolean;
   paused?: boolean;
 }
 
+interface ListedQueue extends QueueCounts {
+  name: string;
+}
+
 interface QueueList {
-  queues: (QueueCounts & { name: string })[];
+  queues: ListedQueue[];
   incomplete?: string;
 }
 
@@ -233,16 +238,24 @@ interface ListedJob {
   died_at_ms?: number;
 }
 
+interface FoundJob extends ListedJob {
+  state: JobState;
+}
+
 interface JobPage {
   items: ListedJob[];
+  /** Of the dead jobs in reverse: a cursor for a change that leaves those that die later. */
+  as_of?: string;
   cursor?: string;
 }
 
 /** A page of the dashboard. */
 interface View {
   element: HTMLElement;
-  /** Called when the view is shown, and whenever its route changes. */
-  show(route: import("./page/route.js").Route): void;
+  /** Called when the view is shown, and whenever its route changes. After Back or Forward, `page` is what page() returned there. */
+  show(route: import("./page/route.js").Route, page?: any): void;
+  /** Which page of its list is shown. */
+  page?(): unknown;
   hide(): void;
   /** Whether going to `route`, or leaving the dashboard, would discard an edit. */
   wouldDiscard(route?: import("./page/route.js").Route): boolean;

@@ -1,6 +1,7 @@
 // Requests to the node that served the page. All URLs are relative, so a proxy may add a path prefix.
 
 import { queryOf } from "./bytes.js";
+import { capitalized } from "./format.js";
 import { getToken } from "./token.js";
 
 const BASE = new URL("..", location.href);
@@ -25,11 +26,12 @@ const unanswered = new Set();
 export const abortRequests = () => unanswered.forEach((request) => request.abort());
 
 export class ApiError extends Error {
-  /** @param {number} status 0 if there was no response. @param {string} message */
-  constructor(status, message, isInProgress = false) {
+  /** @param {number} status 0 if there was no response. @param {string} message @param {Headers} [headers] */
+  constructor(status, message, headers) {
     super(message);
     this.status = status;
-    this.isInProgress = isInProgress;
+    this.isInProgress = !!headers?.has("X-In-Progress");
+    this.shard = headers?.get("X-Shard");
   }
 }
 
@@ -70,7 +72,7 @@ async function errorOf(method, response) {
     if (headers.has("X-Shard")) message = `Shard ${headers.get("X-Shard")} is unavailable: ${message}`;
     if (headers.has("X-Shard") && status === 503 && method !== "GET") message += ". Nothing was changed";
   }
-  return new ApiError(status, message, headers.has("X-In-Progress"));
+  return new ApiError(status, message, headers);
 }
 
 /**
@@ -78,10 +80,10 @@ async function errorOf(method, response) {
  * @param {string} method
  * @param {string} path Without a leading slash.
  * @param {Query} query
- * @param {{headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal, newToken?: string}} options
- *   Only a request with `newToken` is sent after a sign-out.
+ * @param {{headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal, newToken?: string, isSearch?: boolean}} options
+ *   Only a request with `newToken` is sent after a sign-out. A search takes as long as its queue needs, while the node's heartbeat lasts.
  */
-export async function request(method, path, query = {}, { headers = {}, body, signal, newToken } = {}) {
+export async function request(method, path, query = {}, { headers = {}, body, signal, newToken, isSearch } = {}) {
   const ended = AbortSignal.any([signal ?? [], newToken ? [] : signedOut].flat());
   ended.throwIfAborted();
   const url = new URL(path, BASE);
@@ -89,7 +91,7 @@ export async function request(method, path, query = {}, { headers = {}, body, si
   const token = newToken ?? getToken();
   const cancel = new AbortController();
   unanswered.add(cancel);
-  const timer = setTimeout(() => cancel.abort(), TIMEOUT_MS + (body?.length ?? 0) / SLOWEST_UPLOAD_BYTES_PER_MS);
+  const timer = isSearch ? undefined : setTimeout(() => cancel.abort(), TIMEOUT_MS + (body?.length ?? 0) / SLOWEST_UPLOAD_BYTES_PER_MS);
   const response = await fetch(url, {
     method,
     headers: { "X-Same-Origin": "1", ...(token && { Authorization: `Bearer ${token}` }), ...headers },
@@ -118,8 +120,7 @@ export async function getJson(path, query = {}, signal) {
  */
 export async function sweep(method, path, query, field, signal, onProgress) {
   let sum = 0;
-  /** @type {string | undefined} */
-  let cursor = method === "GET" ? undefined : "00"; // without one, a change is answered only at its end
+  let cursor = query.cursor;
   do {
     const part = await (await request(method, path, { ...query, cursor }, { signal })).json();
     sum += part[field];
@@ -138,7 +139,7 @@ export const statusOf = (error) => (error instanceof ApiError ? error.status : u
  */
 export function messageOf(error) {
   const text = error instanceof Error ? error.message : String(error);
-  return text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith(".") ? "" : ".");
+  return capitalized(text) + (text.endsWith(".") ? "" : ".");
 }
 
 /** @param {number} ms @returns {Promise<void>} */

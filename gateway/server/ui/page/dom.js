@@ -41,26 +41,32 @@ export function svg(tag, attributes, ...children) {
 }
 
 /**
- * Gives `parent` these children, and reuses its nodes, so that focus and selection survive a refresh.
- * Of event handlers, only `onclick` is updated. An element is reused only for one with the same `data-id`.
+ * Gives `parent` these children, and reuses its nodes, so that focus, selection and what is unfolded survive a refresh.
+ * A node is reused for the next one with its tag and `data-id`, so give that to each item of a list. Of event handlers, only `onclick` is updated.
  * @param {Element} parent
  * @param {Child[]} children
  */
 export function patch(parent, ...children) {
-  const wanted = nodes(children);
-  wanted.forEach((fresh, index) => {
-    const old = parent.childNodes[index];
-    if (!old) parent.append(fresh);
-    else if (old instanceof Text && fresh instanceof Text) old.data === fresh.data || (old.data = fresh.data);
-    else if (old instanceof Element && fresh instanceof Element && isAlike(old, fresh)) update(old, fresh);
-    else old.replaceWith(fresh);
+  const unused = Map.groupBy(parent.childNodes, identityOf);
+  const wanted = nodes(children).map((fresh) => {
+    const old = unused.get(identityOf(fresh))?.shift();
+    if (old instanceof Text && fresh instanceof Text) old.data === fresh.data || (old.data = fresh.data);
+    if (old instanceof Element && fresh instanceof Element) update(old, fresh);
+    return old ?? fresh;
   });
-  while (parent.childNodes.length > wanted.length) parent.lastChild?.remove();
+  for (const old of [...unused.values()].flat()) old.remove();
+  const focused = document.activeElement;
+  let next = parent.firstChild;
+  for (const node of wanted) {
+    if (node === next) next = next.nextSibling;
+    else parent.insertBefore(node, next);
+  }
+  if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true }); // its row has moved
 }
 
-/** @param {Element} a @param {Element} b */
-function isAlike(a, b) {
-  return a.tagName === b.tagName && a.getAttribute("data-id") === b.getAttribute("data-id");
+/** @param {Node} node */
+function identityOf(node) {
+  return node instanceof Element ? `${node.tagName} ${node.getAttribute("data-id")}` : node.nodeName;
 }
 
 /** @param {Element} old @param {Element} fresh */

@@ -8,6 +8,7 @@ import { startHeartbeat } from "./heartbeat.js";
 import { KeysView } from "./keys/view.js";
 import { LeasesView } from "./leases/view.js";
 import { askForToken, logIn } from "./login.js";
+import { Positions } from "./positions.js";
 import { QueuesView } from "./queues/view.js";
 import { parseRoute } from "./route.js";
 import { startTheme } from "./theme.js";
@@ -62,28 +63,32 @@ function followUrl(main, views) {
   /** @type {View | undefined} */
   let shown;
   let shownHash = "";
+  const positions = new Positions();
   async function navigate() {
     const hash = location.hash || "#/";
     const route = parseRoute(hash);
     if (shown?.wouldDiscard(route) && !(await confirmDiscard())) return history.replaceState(null, "", signedOut.aborted ? "#/" : shownHash);
     if (hash !== (location.hash || "#/")) history.replaceState(null, "", hash); // it changed behind the dialog
     shownHash = hash;
+    const position = positions.leave(shown?.page?.());
     const section = views.has(route.section) ? route.section : [...views.keys()][0];
     for (const name of views.keys()) find(`#to-${name}`).setAttribute("aria-current", name === section ? "page" : "false");
     const view = /** @type {View} */ (views.get(section));
     if (view !== shown) {
       shown?.hide();
       main.replaceChildren(view.element);
+      scrollTo(0, 0);
     }
     shown = view;
-    view.show(route);
+    view.show(route, position?.page);
+    if (position) positions.restore(position);
   }
   addEventListener("hashchange", navigate, { signal: signedOut });
   addEventListener("beforeunload", (event) => shown?.wouldDiscard() && event.preventDefault(), { signal: signedOut });
   onSignOut(() => shown?.hide());
   navigate();
   return {
-    showAgain: () => shown?.show(parseRoute(shownHash)),
+    showAgain: () => shown?.show(parseRoute(shownHash), shown.page?.()),
     mayLeave: async () => !shown?.wouldDiscard() || confirmDiscard(),
   };
 }

@@ -44,7 +44,7 @@ export function movesCard({ moves, shards, move_rate: rate }, isAdmin) {
 /** @param {ClusterReport} report */
 export function failoversCard({ failovers, time_ms: now, seen_by: node }) {
   const items = failovers.slice(0, SHOWN_FAILOVERS).map(({ time_ms: time, shard, from, to, epoch }) =>
-    h("li", {},
+    h("li", { "data-id": `${shard} ${epoch}` },
       h("span", {}, h("b", {}, shard), `: ${from} → ${to} `, h("span", { class: "tag" }, `epoch ${epoch}`)),
       h("time", { class: "muted", title: new Date(time).toLocaleString() }, `${duration(now - time)} ago`)));
   return card("Recent failovers", null,

@@ -1,6 +1,6 @@
 // The slow requests, and the busiest keys.
 
-import { getJson, messageOf } from "../api.js";
+import { getJson, messageOf, withNodeNames } from "../api.js";
 import { keyOfJson, showKey } from "../bytes.js";
 import { badge, banner, button, card, h, patch, placeholder } from "../dom.js";
 import { compact, counted, duration, size } from "../format.js";
@@ -19,7 +19,7 @@ const senderText = ({ user, client }) => [user, client].filter(Boolean).join(" a
 
 /** @param {{name: string, error?: string}[]} nodes */
 const missingNodes = (nodes) =>
-  nodes.flatMap(({ name, error }) => (error ? banner("warning", `The requests of ${name} are missing: ${error}`) : []));
+  nodes.flatMap(({ name, error }) => (error ? banner("warning", `The requests of ${name} are missing: ${withNodeNames(error)}`) : []));
 
 /** @param {SlowRequest} request */
 function stagesText({ stages_ms: stages, duration_ms: total, replica }) {
@@ -103,12 +103,12 @@ function keyRow(row) {
 
 /** @param {TopReport} report */
 function topTables({ shards, clients, keys, nodes }) {
-  const numbered = (/** @type {Parameters<typeof table>[0]} */ rows) => rows.length > 0 && table(rows, rows.map((_, index) => String(index)));
+  const listed = (/** @type {Parameters<typeof table>[0]} */ rows, /** @type {string[]} */ ids) => rows.length > 0 && table(rows, ids);
   return [
     clients.length === 0 && placeholder("No requests were sampled."),
-    numbered(keys?.map(keyRow) ?? []),
-    numbered(clients.map((row) => ({ Sender: senderText(row), ...loadCells(row) }))),
-    numbered(shards.map((row) => ({ Shard: row.shard, ...loadCells(row) }))),
+    keys && listed(keys.map(keyRow), keys.map(({ key, key_b64 }) => keyOfJson(key, key_b64))),
+    listed(clients.map((row) => ({ Sender: senderText(row), ...loadCells(row) })), clients.map(senderText)),
+    listed(shards.map((row) => ({ Shard: row.shard, ...loadCells(row) })), shards.map(({ shard }) => shard)),
     !keys && placeholder("Only an admin sees keys."),
     ...missingNodes(nodes),
   ];

@@ -16,13 +16,16 @@ const NUMERIC = new Set(["Can lose", "Slots", "Keys", "Size", "Uptime", "Took", 
  * On a phone, each row becomes a block whose cells show `data-label`.
  * @param {Record<string, Child>[]} rows
  * @param {string[]} ids
+ * @param {{column: string, linkTo: (column: string) => string}} [order] The column that the rows are sorted by, and the link that sorts by another.
  */
-export function table(rows, ids) {
+export function table(rows, ids, order) {
   const align = (/** @type {string} */ column) => (NUMERIC.has(column) || column === "Action") && "number";
-  const head = Object.keys(rows[0] ?? {}).map((column) => h("th", { scope: "col", class: align(column) }, column));
+  const head = Object.keys(rows[0] ?? {}).map((column) => h("th",
+    { scope: "col", class: align(column), "aria-sort": column === order?.column && (NUMERIC.has(column) ? "descending" : "ascending") },
+    order ? h("a", { href: order.linkTo(column), "aria-label": `Sort by ${column}` }, column) : column));
   const body = rows.map((row, index) => h("tr", { "data-id": ids[index] },
     ...Object.entries(row).map(([column, cell]) => h("td", { "data-label": column, class: align(column) }, cell))));
-  return h("div", { class: "scroll" }, h("table", {}, h("thead", {}, h("tr", {}, ...head)), h("tbody", {}, ...body)));
+  return h("div", { class: order ? "sorted" : "scroll" }, h("table", {}, h("thead", {}, h("tr", {}, ...head)), h("tbody", {}, ...body)));
 }
 
 /** @param {Child[]} items */

@@ -67,6 +67,7 @@ export async function deletePrefix(prefix) {
     ],
     verb: "Delete keys",
     isDestructive: true,
+    doubt: "More keys may have been deleted. Try again to delete the rest.",
     prepare,
     run,
   });

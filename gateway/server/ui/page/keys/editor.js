@@ -10,7 +10,7 @@ import { keysLink, queueLink } from "../route.js";
 import { conflictBanner } from "./conflict.js";
 import { lockBanner, lockedKeyOf, lockOf } from "./file_lock.js";
 import { queueOf } from "./queue_keys.js";
-import { MAX_KEY_BYTES, deleteRecord, readRecord, writeRecord } from "./store.js";
+import { MAX_KEY_BYTES, deleteRecord, readIfPresent, readRecord, writeRecord } from "./store.js";
 import { ValueField } from "./value_field.js";
 
 /** @typedef {import("./store.js").StoredRecord} StoredRecord */
@@ -112,7 +112,8 @@ export class Editor {
     const request = ++this.#requests;
     this.#openReads++;
     try {
-      const [record, lock] = await Promise.all([readRecord(this.key, this.#latest), this.#readLock()]);
+      const wasMissing = this.#value && !this.#latest;
+      const [record, lock] = await Promise.all([wasMissing ? readIfPresent(this.key) : readRecord(this.key, this.#latest), this.#readLock()]);
       if (request !== this.#requests) return;
       this.#lock.hidden = !lock;
       patch(this.#lock, lock && lockBanner(this.key, this.prefix, lock.value));
@@ -139,7 +140,7 @@ export class Editor {
   /** The key's lock, or the key itself if it is one. A failure must not hide the value. */
   async #readLock() {
     const lock = lockedKeyOf(this.key) ? this.key : lockOf(this.key);
-    return lock.length > MAX_KEY_BYTES ? undefined : readRecord(lock).catch(() => undefined);
+    return lock.length > MAX_KEY_BYTES ? undefined : readIfPresent(lock).catch(() => undefined);
   }
 
   #fileName() {

@@ -12,6 +12,7 @@ import { measureUsage } from "./usage.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
 /** @typedef {import("./store.js").ListPosition} ListPosition */
+/** @typedef {{byFolder: boolean, cursors: (ListPosition | undefined)[]}} ListPage */
 
 const PAGE_SIZE = 100;
 
@@ -89,14 +90,19 @@ export class KeyList {
     this.#body.onkeydown = moveFocus;
   }
 
-  /** @param {Key} prefix @param {Key | undefined} selected */
-  show(prefix, selected) {
+  /** @param {Key} prefix @param {Key | undefined} selected @param {ListPage} [page] The one to return to. */
+  show(prefix, selected, page) {
     this.#selected = selected;
     if (prefix === this.#prefix && this.#cursors.length > 0 && this.#grants === this.#account.grants) return this.#draw();
     this.#grants = this.#account.grants;
     this.#prefix = prefix;
     patch(this.#crumbs, ...breadcrumbs(prefix));
-    this.#restart();
+    this.#restart(page?.byFolder === this.#byFolder.checked ? page.cursors : undefined);
+  }
+
+  /** @returns {ListPage} */
+  page() {
+    return { byFolder: this.#byFolder.checked, cursors: this.#cursors };
   }
 
   hide() {
@@ -124,11 +130,12 @@ export class KeyList {
     if (!this.#isLoading && !this.#bySize.checked) this.#turnTo(this.#wantedCursors);
   }
 
-  #restart() {
+  /** @param {ListPage["cursors"]} cursors */
+  #restart(cursors = [undefined]) {
     this.#counting.abort();
     this.#total = "";
     this.#byFolder.disabled = this.#bySize.checked;
-    this.#cursors = [undefined];
+    this.#cursors = cursors;
     this.#page = undefined;
     if (this.#body.contains(document.activeElement)) this.element.focus({ preventScroll: true });
     patch(this.#body, placeholder("Loading…"));
@@ -187,7 +194,7 @@ export class KeyList {
   #item({ key, isFolder, ttlMs, bytes, keys, quota }) {
     const name = key.slice(Math.max(this.#prefix.lastIndexOf("/"), this.#prefix.lastIndexOf(":")) + 1) || key;
     const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
-    return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
+    return h("li", { "data-id": key }, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
       !isFolder && !!lockedKeyOf(key) && h("span", { class: "tag" }, "Lock"),
       !isFolder && this.#page?.entries.some((other) => other.key === lockOf(key)) && h("span", { class: "tag" }, "Locked"),
       !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`),

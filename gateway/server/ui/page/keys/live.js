@@ -127,7 +127,7 @@ export class LiveFeed {
   }
 
   #draw() {
-    const items = this.#events.map(({ time, event, key, message }) => h("li", {},
+    const items = this.#events.map(({ time, event, key, message }) => h("li", { "data-id": `${time} ${key}` },
       badge(event === "put" ? "info" : event === "delete" ? "bad" : "warning", event),
       key === undefined ? h("span", {}, message) : h("a", { class: "mono", href: keysLink(this.prefix, key) }, showKey(key)),
       h("time", { class: "muted" }, clock(time))));

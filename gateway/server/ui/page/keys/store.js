@@ -1,6 +1,6 @@
 // The key API. Keys always travel in the query: browsers and proxies rewrite "..", "//" and %2F in a path.
 
-import { getJson, request, statusOf, withNodeNames } from "../api.js";
+import { ApiError, getJson, request, statusOf, withNodeNames } from "../api.js";
 import { encodeUtf8, keyOfJson, showKey } from "../bytes.js";
 import { lockedKeyOf, lockOf } from "./file_lock.js";
 import { queueOf } from "./queue_keys.js";
@@ -56,6 +56,23 @@ export async function readRecord(key, known) {
     if (statusOf(error) === 404) return undefined;
     throw error;
   }
+}
+
+/**
+ * As readRecord(), for a key that is probably missing. It asks in a batch first, because browsers log each 404 as an error.
+ * @param {Key} key
+ */
+export async function readIfPresent(key) {
+  const check = await runBatch([{ op: "check", key_b64: btoa(key), if_none_match: "*" }]).catch(() => undefined); // the read explains a failure
+  return check?.[0].status === 200 ? undefined : readRecord(key);
+}
+
+/**
+ * @param {object[]} operations @param {AbortSignal} [signal]
+ * @returns {Promise<{status: number, error: {message: string}}[]>}
+ */
+async function runBatch(operations, signal) {
+  return (await (await request("POST", "v1/batch", {}, { body: encodeUtf8(JSON.stringify({ operations })), signal })).json()).results;
 }
 
 /**
@@ -154,9 +171,7 @@ export async function* keysBesideQueues(prefix, signal) {
  * @param {Key[]} keys One page of them. @param {AbortSignal} signal
  */
 export async function deleteKeys(keys, signal) {
-  const body = encodeUtf8(JSON.stringify({ operations: keys.map((key) => ({ op: "delete", key_b64: btoa(key) })) }));
-  /** @type {{status: number, error: {message: string}}[]} */
-  const results = keys.length === 0 ? [] : (await (await request("POST", "v1/batch", {}, { body, signal })).json()).results;
+  const results = keys.length === 0 ? [] : await runBatch(keys.map((key) => ({ op: "delete", key_b64: btoa(key) })), signal);
   const failed = results.find(({ status }) => status !== 200 && status !== 404);
-  return { count: results.filter(({ status }) => status === 200).length, failure: failed && new Error(withNodeNames(failed.error.message)) };
+  return { count: results.filter(({ status }) => status === 200).length, failure: failed && new ApiError(failed.status, withNodeNames(failed.error.message)) };
 }

@@ -51,8 +51,8 @@ export class KeysView {
     this.#search.oninput = () => this.#offerDeletion();
   }
 
-  /** @param {Route} route */
-  show({ prefix, key }) {
+  /** @param {Route} route @param {import("./list.js").ListPage} [page] */
+  show({ prefix, key }, page) {
     document.title = "Keys · distri-kv";
     const closesEditor = this.#editor && key === undefined && prefix === this.#prefix;
     this.#prefix = prefix;
@@ -61,10 +61,14 @@ export class KeysView {
     this.#offerDeletion();
     this.#open(key);
     if (closesEditor) this.#list.focus(); // while it still marks the key that was open
-    this.#list.show(prefix, key);
+    this.#list.show(prefix, key, page);
     if (this.#feed && this.#feed.prefix !== prefix) this.#setWatching(true);
     if (this.#feed) this.#feed.openKey = key;
     this.#polling ??= poll(POLL_MS, () => (this.#list.poll(), this.#editor?.poll()));
+  }
+
+  page() {
+    return this.#list.page();
   }
 
   hide() {

@@ -85,9 +85,11 @@ export class LeasesView {
     const isDone = await confirmAction({
       title: `Revoke lease ${lease.lease}?`,
       body: [h("p", {}, `Its holder can no longer renew it. It ends within ${duration(lease.ttl_ms)}, when the holder has stopped `
-        + `trusting it. That deletes its keys: ${lease.key_count_is_exact ? "" : "over "}${counted(lease.key_count, "key")} now.`)],
+        + `trusting it. That deletes its keys: ${lease.key_count_is_exact ? "" : "over "}${counted(lease.key_count, "key")} now, `
+        + "and any that are attached meanwhile.")],
       verb: "Revoke",
       isDestructive: true,
+      doubt: "The lease may or may not be revoked. It is safe to try again.",
       run: () => request("POST", `v1/revoke-lease/${lease.lease}`),
     });
     if (!isDone) return;

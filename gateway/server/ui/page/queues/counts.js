@@ -7,8 +7,29 @@ import { badge, h } from "../dom.js";
 import { duration, number } from "../format.js";
 import { queueLink } from "../route.js";
 
+/** As in the alert DistrikvQueueBehind. */
+const LATE_AFTER_MS = 10 * 60_000;
+
+/**
+ * A held job may rightly take long, and a paused queue is meant to wait.
+ * @param {QueueCounts} counts
+ */
+export const isLate = ({ oldest_ready_age_ms: age = 0, paused }) => age > LATE_AFTER_MS && !paused;
+
+/** @type {Map<string, (queue: QueueCounts) => number>} For each column, what puts a queue higher. Equal ones stay in the order of their names. */
+const RANKS = new Map([
+  ["Queue", () => 0],
+  ["State", (queue) => (isLate(queue) ? 2 : queue.paused ? 1 : 0)],
+  ["Ready", ({ ready }) => ready],
+  ["Held", ({ held }) => held],
+  ["Delayed", ({ delayed }) => delayed],
+  ["Dead", ({ dead }) => dead],
+  ["Oldest job", ({ oldest_age_ms: age = -1 }) => age],
+]);
+const DEFAULT_ORDER = "State";
+
 /** @param {QueueCounts} counts @param {JobState} state */
-function countText(counts, state) {
+export function countText(counts, state) {
   const isCapped = counts.capped && counts[state] === Math.max(counts.ready, counts.held, counts.delayed, counts.dead);
   return number(counts[state]) + (isCapped ? "+" : "");
 }
@@ -17,9 +38,14 @@ function countText(counts, state) {
 const oldestText = ({ oldest_age_ms: age }) => (age === undefined ? "–" : duration(age));
 
 /** @param {QueueCounts} counts */
-export function marks({ paused, capped }) {
-  return chips([paused ? badge("warning", "Paused") : badge("plain", "Active"), capped && badge("info", "Counts capped")]);
+function stateBadge(counts) {
+  if (counts.paused) return badge("warning", "Paused");
+  if (isLate(counts)) return h("span", { title: `A job has waited for a worker for more than ${duration(LATE_AFTER_MS)}` }, badge("bad", "Late"));
+  return badge("plain", counts.ready + counts.held + counts.delayed + counts.dead > 0 ? "Active" : "Empty");
 }
+
+/** @param {QueueCounts} counts */
+export const marks = (counts) => chips([stateBadge(counts), counts.capped && badge("info", "Counts capped")]);
 
 /** @param {QueueCounts} counts */
 export function countTiles(counts) {
@@ -28,11 +54,17 @@ export function countTiles(counts) {
     tile("Held", countText(counts, "held"), "by workers"),
     tile("Delayed", countText(counts, "delayed"), "not due yet"),
     tile("Dead", countText(counts, "dead"), "set aside", counts.dead > 0 ? "bad" : "plain"),
-    tile("Oldest job", oldestText(counts), "ready or held"));
+    tile("Oldest job", oldestText(counts), "ready or held", isLate(counts) ? "bad" : "plain"));
 }
 
-/** @param {QueueList["queues"]} queues @param {(name: Key) => boolean} mayOpen */
-export function queuesTable(queues, mayOpen) {
+/**
+ * @param {ListedQueue[]} byName @param {(name: Key) => boolean} mayOpen
+ * @param {string | undefined} sort A column. @param {(column: string) => string} linkTo
+ */
+export function queuesTable(byName, mayOpen, sort, linkTo) {
+  const column = sort && RANKS.has(sort) ? sort : DEFAULT_ORDER;
+  const rank = /** @type {(queue: QueueCounts) => number} */ (RANKS.get(column));
+  const queues = byName.toSorted((a, b) => rank(b) - rank(a));
   const rows = queues.map((queue) => {
     const name = keyOfJson(queue.name, undefined);
     const link = (/** @type {HTMLElement} */ label, tab = "") => (mayOpen(name) ? h("a", { href: queueLink(name, tab) }, label) : label);
@@ -43,8 +75,8 @@ export function queuesTable(queues, mayOpen) {
       Held: countText(queue, "held"),
       Delayed: countText(queue, "delayed"),
       Dead: queue.dead > 0 ? link(badge("bad", countText(queue, "dead")), "dead") : "0",
-      "Oldest job": oldestText(queue),
+      "Oldest job": isLate(queue) ? h("b", { class: "late" }, oldestText(queue)) : oldestText(queue),
     };
   });
-  return table(rows, queues.map(({ name }) => name));
+  return table(rows, queues.map(({ name }) => name), { column, linkTo });
 }

@@ -1,24 +1,24 @@
-// The queues view: the queues below a folder, or one queue and a page of its jobs. It refreshes while it is visible.
+// The queues view: the queues that match a search, or one queue and a page of its jobs. It refreshes while it is visible.
 
 import { getJson, messageOf, statusOf } from "../api.js";
-import { parseKey, queryOf, showKey } from "../bytes.js";
+import { keyOfJson, parseKey, showKey } from "../bytes.js";
 import { LiveChart } from "../cluster/charts.js";
-import { chips, pager } from "../cluster/tables.js";
-import { banner, button, card, h, input, patch, placeholder } from "../dom.js";
-import { clock, counted } from "../format.js";
+import { pager } from "../cluster/tables.js";
+import { badge, banner, button, card, h, input, patch, placeholder } from "../dom.js";
+import { clock, counted, number } from "../format.js";
 import { baseOf } from "../keys/queue_keys.js";
 import { isGranted } from "../keys/store.js";
 import { Polled } from "../poll.js";
-import { queueLink } from "../route.js";
-import { changeDeadJobs, queuePath, setPaused } from "./commands.js";
-import { countTiles, marks, queuesTable } from "./counts.js";
-import { jobsTable } from "./jobs.js";
+import { queueLink, queuesLink } from "../route.js";
+import { jobButtons, queuePath, setPaused } from "./commands.js";
+import { countTiles, isLate, marks, queuesTable } from "./counts.js";
+import { jobsTable, PREVIEW_BYTES } from "./jobs.js";
+import { OneJob } from "./one_job.js";
 
 const QUEUE_POLL_MS = 2000;
 /** A long list costs the node seconds. */
 const LIST_POLL_MS = 5000;
 const PAGE_SIZE = "25";
-const PREVIEW_BYTES = "4096";
 /** @type {[JobState, string, string][]} With their titles and colors. The first is the default tab. */
 const STATES = [["ready", "Ready", "c0"], ["held", "Held", "c1"], ["delayed", "Delayed", "c2"], ["dead", "Dead", "bad"]];
 
@@ -31,22 +31,46 @@ function showRefusal(error) {
   return [banner("bad", messageOf(error))];
 }
 
+/**
+ * Up to its last slash, a search names a folder, which is all that the node has to list. The rest may be anywhere in a name below it.
+ * @param {Key} search
+ */
+function parseSearch(search) {
+  const folder = search.slice(0, search.lastIndexOf("/") + 1);
+  const rest = (/** @type {Key} */ name) => showKey(name.slice(folder.length)).toLowerCase();
+  return { folder, matches: (/** @type {ListedQueue} */ { name }) => rest(keyOfJson(name, undefined)).includes(rest(search)) };
+}
+
+/** @param {HTMLElement} field @param {string} verb @param {() => void} submit */
+function searchForm(field, verb, submit) {
+  return h("form", { class: "search", role: "search", onsubmit: (event) => (event.preventDefault(), submit()) }, field, h("button", {}, verb));
+}
+
 /** @implements {View} */
 export class QueuesView {
   #title = h("h1");
-  #folderField = input({ name: "folder", class: "mono", placeholder: "Folder, such as shop/", "aria-label": "Folder" });
-  #search = h("form", { class: "search", role: "search" }, this.#folderField, h("button", {}, "Browse"));
+  #searchField = input({ name: "search", class: "mono", placeholder: "Part of a name, or a folder such as shop/", "aria-label": "Queue" });
+  #searchForm = searchForm(this.#searchField, "Search", () => this.#go(queuesLink(parseKey(this.#searchField.value.trim()), this.#sort)));
+  #idField = input({ name: "job", class: "mono", placeholder: "Job ID", "aria-label": "Job ID" });
+  #idForm = searchForm(this.#idField, "Find",
+    () => this.#go(queueLink(this.#queue ?? "", this.#state, parseKey(this.#idField.value.trim().toLowerCase()) || undefined)));
+  #oneJob = new OneJob(() => this.#reload());
   #chart = new LiveChart("Backlog", "jobs", STATES.map(([field, label, color]) => ({ field, label, color })), { precision: 0, gapMs: 4 * LIST_POLL_MS });
   #content = new Polled();
-  element = h("div", { class: "stack queues" }, h("div", { class: "heading" }, this.#title, this.#search), this.#content.element);
+  element = h("div", { class: "stack queues" },
+    h("div", { class: "heading" }, this.#title, this.#searchForm, this.#idForm), this.#oneJob.element, this.#content.element);
 
   #account;
   /** @type {Key} */
-  #folder = "";
+  #search = "";
+  /** @type {string | undefined} */
+  #sort;
   /** @type {Key | undefined} */
   #queue;
   /** @type {JobState} */
   #state = "ready";
+  /** @type {string | undefined} */
+  #jobId;
   /** @type {string[]} The cursors that lead to the shown page of jobs. */
   #cursors = [];
 
@@ -54,27 +78,31 @@ export class QueuesView {
   constructor(account) {
     this.#account = account;
     this.#clear();
-    this.#search.onsubmit = (event) => {
-      event.preventDefault();
-      location.hash = `#/queues?${queryOf({ prefix: parseKey(this.#folderField.value) })}`;
-    };
   }
 
-  /** @param {import("../route.js").Route} route */
-  show({ prefix, queue, tab }) {
+  /** @param {import("../route.js").Route} route @param {string[]} cursors */
+  show({ prefix, sort, queue, tab, job }, cursors = []) {
     document.title = "Queues · distri-kv";
-    const folder = prefix.replace(/[^/]$/, "$&/");
-    if (folder !== this.#folder || queue !== this.#queue) this.#clear();
-    [this.#folder, this.#queue] = [folder, queue];
+    if (prefix !== this.#search || queue !== this.#queue) this.#clear();
+    if (sort !== this.#sort) scrollTo(0, 0);
+    [this.#search, this.#sort, this.#queue, this.#jobId] = [prefix, sort, queue, job];
     [this.#state] = STATES.find(([state]) => state === tab) ?? STATES[0];
-    this.#folderField.value = showKey(folder);
-    this.#search.hidden = !!queue;
+    this.#searchField.value = showKey(prefix);
+    this.#idField.value = showKey(job ?? "");
+    this.#searchForm.hidden = !!queue;
+    this.#idForm.hidden = !queue || !this.#may("read", queue);
     patch(this.#title, ...(queue ? [h("a", { href: "#/queues" }, "Queues"), ` › ${showKey(queue)}`] : ["Queues"]));
-    this.#load([]);
+    this.#cursors = cursors;
+    this.#reload();
+  }
+
+  page() {
+    return this.#cursors;
   }
 
   hide() {
     this.#content.stop();
+    this.#oneJob.show();
   }
 
   wouldDiscard() {
@@ -84,6 +112,26 @@ export class QueuesView {
   #clear() {
     this.#content.clear("Loading…");
     this.#chart.clear();
+    scrollTo(0, 0);
+  }
+
+  /** @param {"read" | "write"} access @param {Key} queue */
+  #may(access, queue) {
+    return isGranted(this.#account, access, baseOf(queue));
+  }
+
+  /** @param {string} link */
+  #go(link) {
+    if (link === location.hash) this.#reload();
+    else location.hash = link;
+  }
+
+  #reload() {
+    if (!this.element.isConnected) return;
+    const [queue, id] = [this.#queue, this.#jobId];
+    this.#oneJob.show(queue && id && this.#may("read", queue)
+      ? { queue, id, mayWrite: this.#may("write", queue), closeLink: queueLink(queue, this.#state) } : undefined);
+    this.#load(this.#cursors);
   }
 
   /** @param {string[]} cursors */
@@ -102,62 +150,55 @@ export class QueuesView {
 
   /** @param {AbortSignal} stopped */
   async #allQueues(stopped) {
+    const { folder, matches } = parseSearch(this.#search);
     /** @type {QueueList} */
-    const { queues, incomplete } = await getJson(queuePath("queues", this.#folder), {}, stopped);
+    const { queues: all, incomplete } = await getJson(queuePath("queues", folder), {}, stopped);
+    const queues = all.filter(matches);
     this.#plot(queues, !!incomplete);
-    const where = this.#folder && ` in the folder ${showKey(this.#folder)}`;
+    const which = this.#search === folder ? folder && ` in the folder ${showKey(folder)}` : ` matching ${showKey(this.#search)}`;
     const none = incomplete ? "No queue was found so far."
-      : this.#account.role === "user" ? `Your grants cover no queue${where} that has jobs.` : `No queue${where} has jobs.`;
-    const namesake = this.#folder.slice(0, -1);
+      : this.#account.role === "user" ? `Your grants cover no queue${which} that has jobs.` : `No queue${which} has jobs.`;
+    const late = queues.filter(isLate).length;
+    const summary = h("span", { class: "chips muted" }, late > 0 && badge("bad", `${number(late)} late`), `${counted(queues.length, "queue")} at ${clock(Date.now())}`);
     return [
       incomplete && banner("warning", h("b", {}, "This list may lack queues. "), messageOf(incomplete)),
       queues.length > 0 && this.#chart.element,
-      card("Queues", h("span", { class: "muted" }, `${counted(queues.length, "queue")} at ${clock(Date.now())}`),
-        queues.length > 0 ? queuesTable(queues, (name) => isGranted(this.#account, "read", baseOf(name))) : placeholder(none)),
-      queues.length === 0 && !incomplete && !!namesake && isGranted(this.#account, "read", baseOf(namesake))
-        && h("p", {}, "Did you mean the queue ", h("a", { href: queueLink(namesake, "") }, showKey(namesake)), "?"),
+      card("Queues", summary, queues.length === 0 ? placeholder(none)
+        : queuesTable(queues, (name) => this.#may("read", name), this.#sort, (column) => queuesLink(this.#search, column))),
     ];
   }
 
   /** @param {Key} queue @param {AbortSignal} stopped */
   async #oneQueue(queue, stopped) {
-    if (!isGranted(this.#account, "read", baseOf(queue))) return [placeholder("You have no grant for the jobs of this queue.")];
+    if (!this.#may("read", queue)) return [placeholder("You have no grant for the jobs of this queue.")];
     const isDead = this.#state === "dead";
-    const query = { state: isDead ? undefined : this.#state, limit: PAGE_SIZE, preview: PREVIEW_BYTES, cursor: this.#cursors.at(-1) };
+    const query = { ...(isDead ? { reverse: "true" } : { state: this.#state }), limit: PAGE_SIZE, preview: PREVIEW_BYTES, cursor: this.#cursors.at(-1) };
     /** @type {[QueueCounts, JobPage]} */
     const [counts, page] = await Promise.all([
       getJson(queuePath("queues", queue), {}, stopped),
       getJson(queuePath(isDead ? "dead" : "jobs", queue), query, stopped),
     ]);
     this.#plot([counts], false);
-    const mayWrite = isGranted(this.#account, "write", baseOf(queue));
+    const mayWrite = this.#may("write", queue);
     return [
       h("div", { class: "bar", id: "queue-state" }, marks(counts),
-        mayWrite && button(counts.paused ? "Resume" : "Pause", () => this.#reloadAfter(setPaused(queue, !counts.paused)))),
+        mayWrite && button(counts.paused ? "Resume" : "Pause", () => setPaused(queue, !counts.paused).then(() => this.#reload()))),
       countTiles(counts),
       this.#chart.element,
       h("nav", { class: "tabs", "aria-label": "Jobs" },
         ...STATES.map(([state, title]) => h("a", { href: queueLink(queue, state), "aria-current": state === this.#state && "page" }, title))),
-      this.#jobsCard(queue, page, isDead && mayWrite),
+      this.#jobsCard(queue, page, mayWrite),
     ];
   }
 
-  /** @param {Key} queue @param {JobPage} page @param {boolean} hasActions */
-  #jobsCard(queue, { items, cursor }, hasActions) {
-    const actions = (/** @type {string | undefined} */ id) => chips(/** @type {const} */ (["Revive", "Drop"]).map((verb) =>
-      button(id ? verb : `${verb} all`, () => this.#reloadAfter(changeDeadJobs(queue, verb, id)),
-        { class: verb === "Drop" ? "small danger quiet" : "small", "aria-label": id && `${verb} ${id}` })));
+  /** @param {Key} queue @param {JobPage} page @param {boolean} mayWrite */
+  #jobsCard(queue, { items, cursor }, mayWrite) {
+    const state = this.#state;
+    const buttons = mayWrite && jobButtons(queue, state, () => this.#reload());
     const isPaged = this.#cursors.length > 0 || !!cursor;
-    const tools = h("span", { class: "chips" }, hasActions && items.length > 0 && actions(undefined),
+    const tools = h("span", { class: "chips" }, buttons && state === "dead" && items.length > 0 && buttons(undefined),
       isPaged && pager(this.#cursors, cursor, (cursors) => this.#load(cursors)));
-    return card(this.#state === "ready" ? "Next jobs" : "Jobs", tools,
-      items.length > 0 ? jobsTable(items, this.#state, hasActions && (({ id }) => actions(id)))
-        : placeholder(isPaged ? `There are no ${this.#state} jobs on this page.` : `There are no ${this.#state} jobs.`));
-  }
-
-  /** @param {Promise<void>} command */
-  async #reloadAfter(command) {
-    await command;
-    if (this.element.isConnected) this.#load(this.#cursors);
+    return card(state === "ready" ? "Next jobs" : state === "dead" ? "Newest first" : "Jobs", tools,
+      items.length > 0 ? jobsTable(items, state, buttons) : placeholder(`There are no ${state} jobs${isPaged ? " on this page" : ""}.`));
   }
 }
