@@ -227,6 +227,23 @@ class Dashboard(DashboardCase):
         self.page.confirm("Delete keys")
         self.assertEqual(self.cluster.http("a", "GET", "/v1/kv?prefix=app&keys_only").json()["items"][0]["key"], "apple")
 
+    def test_back_returns_to_the_page_of_keys_and_the_focus_stays_on_its_key(self) -> None:
+        self.put_many({f"back/{number:03}/key": "v" for number in range(200)})
+        self.visit("keys?prefix=back/")
+        self.page.see("099/", KEYS)
+        self.page.press("Next")
+        self.page.see("170/", KEYS)
+        self.page.scroll_to("[data-id='back/170/']")
+        top = self.page.top_of("[data-id='back/170/']")
+        self.page.press("170/")
+        self.page.see_exactly(["key"], KEYS)
+        self.page.back()
+        patiently(lambda: self.assertEqual(self.page.top_of("[data-id='back/170/']"), top))
+        self.page.run("arguments[0](document.querySelector(`[data-id='back/170/'] a`).focus());")
+        self.ask("PUT", b"back/150+", b"")
+        self.page.see("150+", KEYS)
+        self.assertEqual(self.page.texts(".entries a:focus"), ["170/"])
+
     def test_colons_and_slashes_end_folders_and_values_show_their_sizes(self) -> None:
         self.put_many({**{f"mix/a:{number:03}": "v" for number in range(150)}, **{f"mix/b/{number:03}:x": "v" for number in range(150)},
                        "mix/c": "x" * 2048, "mix/d:e/f": "", "mix/d:g": ""})

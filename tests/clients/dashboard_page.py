@@ -1,8 +1,9 @@
 """The dashboard in Chromium, used as a person would: by labels, clicks and keys."""
 
+import contextlib
 import json
 import time
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from browser import Browser
 from nodes import PATIENCE_S
@@ -102,6 +103,28 @@ class DashboardPage(Browser):
 
     def release_reply(self) -> None:
         self.run("releaseReply(); setTimeout(arguments[0]);")
+
+    def top_of(self, selector: str) -> int:
+        """In pixels from the top of the window."""
+        return round(self.run("arguments[1](document.querySelector(arguments[0])?.getBoundingClientRect().top ?? -1e9);", selector))
+
+    def scroll_to(self, selector: str) -> None:
+        self.run('arguments[1](document.querySelector(arguments[0]).scrollIntoView({block: "center"}));', selector)
+
+    def back(self) -> None:
+        self.tell("back", {})
+
+    @contextlib.contextmanager
+    def new_tab(self) -> Iterator[None]:
+        """Acts in it for a while, and closes it."""
+        first = self.devtools("Target.getTargetInfo")["targetInfo"]["targetId"]
+        second = self.tell("window/new", {"type": "tab"})["handle"]
+        self.tell("window", {"handle": second})
+        try:
+            yield
+        finally:
+            self.tell("window", {"handle": first})
+            self.devtools("Target.closeTarget", targetId=second)
 
     def script_errors(self) -> list[str]:
         """Exceptions and CSP violations since the last call."""
