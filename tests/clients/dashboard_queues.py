@@ -163,7 +163,7 @@ class DashboardQueues(DashboardCase):
     def test_the_late_one_of_300_queues_stands_out_and_back_keeps_the_position(self) -> None:
         names = [f"fleet/{number:03}" for number in range(300)]
         call(self.cluster, "POST", "/v1/batch", json.dumps({"operations": [{"op": "add_job", "queue": name, "value": ""} for name in names]}).encode())
-        self.addCleanup(self.cluster.cli, "del-all", "fleet/", "--with-queues", "--yes")
+        self.addCleanup(self.cluster.cli, "del-all", "fleet/", "--with-queues")
         self.put_many({f"fleet/{{{number}}}.queue/ready/{int(time.time() - age_s) * 10**6:016}-{'0' * 24}": ""
                        for number, age_s in ((250, 3600), (260, 7200), (270, 10800))})
         call(self.cluster, "PUT", "/v1/paused/fleet/260")

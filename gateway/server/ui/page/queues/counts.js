@@ -16,16 +16,16 @@ const LATE_AFTER_MS = 10 * 60_000;
  */
 export const isLate = ({ oldest_ready_age_ms: age = 0, paused }) => age > LATE_AFTER_MS && !paused;
 
-/** @type {Map<string, (queue: QueueCounts) => number>} For each column, what puts a queue higher. Equal ones stay in the order of their names. */
-const RANKS = new Map([
-  ["Queue", () => 0],
-  ["State", (queue) => (isLate(queue) ? 2 : queue.paused ? 1 : 0)],
-  ["Ready", ({ ready }) => ready],
-  ["Held", ({ held }) => held],
-  ["Delayed", ({ delayed }) => delayed],
-  ["Dead", ({ dead }) => dead],
-  ["Oldest job", ({ oldest_age_ms: age = -1 }) => age],
-]);
+/** @type {Record<string, (queue: QueueCounts) => number>} For each column, what puts a queue higher. Equal ones stay in the order of their names. */
+const RANKS = {
+  Queue: () => 0,
+  State: (queue) => (isLate(queue) ? 2 : queue.paused ? 1 : 0),
+  Ready: ({ ready }) => ready,
+  Held: ({ held }) => held,
+  Delayed: ({ delayed }) => delayed,
+  Dead: ({ dead }) => dead,
+  "Oldest job": ({ oldest_age_ms: age = -1 }) => age,
+};
 const DEFAULT_ORDER = "State";
 
 /** @param {QueueCounts} counts @param {JobState} state */
@@ -62,9 +62,8 @@ export function countTiles(counts) {
  * @param {string | undefined} sort A column. @param {(column: string) => string} linkTo
  */
 export function queuesTable(byName, mayOpen, sort, linkTo) {
-  const column = sort && RANKS.has(sort) ? sort : DEFAULT_ORDER;
-  const rank = /** @type {(queue: QueueCounts) => number} */ (RANKS.get(column));
-  const queues = byName.toSorted((a, b) => rank(b) - rank(a));
+  const column = sort && Object.hasOwn(RANKS, sort) ? sort : DEFAULT_ORDER;
+  const queues = byName.toSorted((a, b) => RANKS[column](b) - RANKS[column](a));
   const rows = queues.map((queue) => {
     const name = keyOfJson(queue.name, undefined);
     const link = (/** @type {HTMLElement} */ label, tab = "") => (mayOpen(name) ? h("a", { href: queueLink(name, tab) }, label) : label);
