@@ -167,7 +167,8 @@ class DashboardQueues(DashboardCase):
         self.put_many({f"fleet/{{{number}}}.queue/ready/{int(time.time() - age_s) * 10**6:016}-{'0' * 24}": ""
                        for number, age_s in ((250, 3600), (260, 7200), (270, 10800))})
         call(self.cluster, "PUT", "/v1/paused/fleet/260")
-        call(self.cluster, "POST", "/v1/take/fleet/270?hold=1h&wait=10s")
+        for _ in range(2):
+            call(self.cluster, "POST", "/v1/take/fleet/270?hold=1h&wait=10s")
         add_jobs(self.cluster, "fleet/123", 5)
         self.resize(1280, 720)
         self.visit("queues?prefix=fleet/")

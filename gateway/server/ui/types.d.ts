@@ -211,7 +211,6 @@ type JobState = "ready" | "held" | "delayed" | "dead";
 
 interface QueueCounts extends Record<JobState, number> {
   oldest_age_ms?: number;
-  oldest_ready_age_ms?: number;
   capped?: boolean;
   paused?: boolean;
 }

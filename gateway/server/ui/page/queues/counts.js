@@ -11,10 +11,10 @@ import { queueLink } from "../route.js";
 const LATE_AFTER_MS = 10 * 60_000;
 
 /**
- * A held job may rightly take long, and a paused queue is meant to wait.
+ * A held job may rightly take long while no other one waits, and a paused queue is meant to wait.
  * @param {QueueCounts} counts
  */
-export const isLate = ({ oldest_ready_age_ms: age = 0, paused }) => age > LATE_AFTER_MS && !paused;
+export const isLate = ({ ready, oldest_age_ms: age = 0, paused }) => ready > 0 && age > LATE_AFTER_MS && !paused;
 
 /** @type {Record<string, (queue: QueueCounts) => number>} For each column, what puts a queue higher. Equal ones stay in the order of their names. */
 const RANKS = {
@@ -40,7 +40,7 @@ const oldestText = ({ oldest_age_ms: age }) => (age === undefined ? "–" : dura
 /** @param {QueueCounts} counts */
 function stateBadge(counts) {
   if (counts.paused) return badge("warning", "Paused");
-  if (isLate(counts)) return h("span", { title: `A job has waited for a worker for more than ${duration(LATE_AFTER_MS)}` }, badge("bad", "Late"));
+  if (isLate(counts)) return h("span", { title: `Jobs wait for a worker, and the oldest job has been due for more than ${duration(LATE_AFTER_MS)}` }, badge("bad", "Late"));
   return badge("plain", counts.ready + counts.held + counts.delayed + counts.dead > 0 ? "Active" : "Empty");
 }
 
