@@ -161,17 +161,21 @@ class DashboardQueues(DashboardCase):
         self.page.see_exactly(["Empty"], "#queue-state .badge")
 
     def test_the_late_one_of_300_queues_stands_out_and_back_keeps_the_position(self) -> None:
-        names = [f"fleet/{number:03}" for number in range(300)]
-        call(self.cluster, "POST", "/v1/batch", json.dumps({"operations": [{"op": "add_job", "queue": name, "value": ""} for name in names]}).encode())
-        self.addCleanup(self.cluster.cli, "del-all", "fleet/", "--with-queues")
-        self.put_many({f"fleet/{{{number}}}.queue/ready/{int(time.time() - age_s) * 10**6:016}-{'0' * 24}": ""
-                       for number, age_s in ((250, 3600), (260, 7200), (270, 10800))})
-        call(self.cluster, "PUT", "/v1/paused/fleet/260")
+        cluster = self.own_cluster({"s": ["a"]}, "a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        adds = [{"op": "add_job", "queue": f"fleet/{number:03}", "value": ""} for number in range(300)]
+        call(cluster, "POST", "/v1/batch", json.dumps({"operations": adds}).encode())
+        for number, age_s in (250, 3600), (260, 7200), (270, 10800):
+            old_job = f"fleet/{{{number}}}.queue/ready/{int(time.time() - age_s) * 10**6:016}-{'0' * 24}"
+            call(cluster, "PUT", f"/v1/kv/{quote(old_job)}", b"")
+        call(cluster, "PUT", "/v1/paused/fleet/260")
         for _ in range(2):
-            call(self.cluster, "POST", "/v1/take/fleet/270?hold=1h&wait=10s")
-        add_jobs(self.cluster, "fleet/123", 5)
+            call(cluster, "POST", "/v1/take/fleet/270?hold=1h&wait=10s")
+        add_jobs(cluster, "fleet/123", 5)
         self.resize(1280, 720)
-        self.visit("queues?prefix=fleet/")
+        self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/queues")
+        self.page.see("300 queues", "[aria-label=Queues] header")
         self.page.see("1 late", "[aria-label=Queues] header")
         self.assertEqual(self.page.texts("[data-label=Queue]")[:3], ["fleet/250", "fleet/260", "fleet/000"])
         self.assertEqual(self.page.texts("[data-label=State]")[:3], ["Late", "Paused", "Active"])
