@@ -126,6 +126,8 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
 	if c.leavesSilent { // a short patience starts no second attempt, only the probes
 		c.patience = smaller(c.patience, c.wait+probeInterval)
+	} else if c.isSearch {
+		c.patience = c.timeout
 	}
 	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
 	if err = c.run(ctx, read); c.unwind != nil {

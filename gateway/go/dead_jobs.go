@@ -20,11 +20,8 @@ type DeadJob struct {
 // EachDead calls fn once for each job that was dead at the start, page by page. It stops at the first error of fn, and returns it.
 func (q *Queue) EachDead(ctx context.Context, fn func(DeadJob) error) error {
 	return q.eachJob(ctx, q.deadRequest(http.MethodGet, harmless), func(item *listedJobJSON, entry Entry) error {
-		job := DeadJob{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Error: item.Error, Tries: item.Tries}
-		if item.DiedAtMs != 0 {
-			job.DiedAt = time.UnixMilli(item.DiedAtMs)
-		}
-		return fn(job)
+		return fn(DeadJob{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Error: item.Error, Tries: item.Tries,
+			DiedAt: timeIfSet(item.DiedAtMs)})
 	})
 }
 
@@ -51,7 +48,7 @@ func (q *Queue) DropAll(ctx context.Context) (int64, error) {
 func (q *Queue) changeOne(ctx context.Context, method, id string) error {
 	if id == "" {
 		_, s := q.client.begin(ctx, queueCall, q.name)
-		return s.end(newError(ErrBadRequest, "the job's ID is empty"))
+		return s.end(emptyIDError())
 	}
 	r := q.deadRequest(method, unrepeatable) // a repeat would report that the job is missing
 	r.query.add("id", id)

@@ -38,6 +38,7 @@ const (
 	ErrInternal        Code = "internal"         // a defect in a node
 	ErrLockLost        Code = "lock_lost"        // the lock is no longer held
 	ErrJobLost         Code = "job_lost"         // the job's receipt has ended
+	ErrJobHeld         Code = "job_held"         // a worker holds the job
 	ErrClosed          Code = "closed"           // the client was closed
 	ErrInvalidJSON     Code = "invalid_json"     // the value is not JSON, or does not fit the type
 
@@ -61,6 +62,7 @@ type Error struct {
 	operation string // empty outside a call
 	cause     error
 	isFenced  bool // the check of a lost lock has failed
+	isHeld    bool // a worker holds the job
 	lostJob   *Job // whose receipt has ended
 }
 
@@ -112,9 +114,9 @@ func (e *Error) restated(code Code, message string, cause error) *Error {
 }
 
 // Is reports whether target is the error's code. The failed [Lock.Check] of a lost lock also matches ErrLockLost.
-// A job's ended receipt matches both ErrConditionFailed and ErrJobLost.
+// A job's ended receipt matches both ErrConditionFailed and ErrJobLost, and a held job both ErrConditionFailed and ErrJobHeld.
 func (e *Error) Is(target error) bool {
-	return target == e.Code || e.isFenced && target == ErrLockLost || e.lostJob != nil && target == ErrJobLost
+	return target == e.Code || e.isFenced && target == ErrLockLost || e.lostJob != nil && target == ErrJobLost || e.isHeld && target == ErrJobHeld
 }
 
 // Unwrap returns the cause, such as a network error or the error of the call's context.
@@ -138,6 +140,8 @@ func (j errorJSON) toError(status int, version Version) *Error {
 	switch j.Code {
 	case ErrConditionFailed:
 		err.Version = version
+	case ErrJobHeld, "job_dead":
+		err.Code, err.isHeld = ErrConditionFailed, j.Code == ErrJobHeld
 	case ErrNotFound, ErrNotACounter, ErrConflict, ErrLeaseEnded, ErrReused, ErrUnavailable, ErrDiskFull, ErrIO, ErrCorrupt, ErrInternal:
 	default:
 		err.Code = codeOfStatus(status)

@@ -3,6 +3,7 @@ package distrikv
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -99,6 +100,11 @@ func (j *Job) GiveBack(ctx context.Context, delay time.Duration) error {
 	return j.end(ctx, j.giveBackRequest("delay", delay))
 }
 
+// GiveBackWithError is like [Job.GiveBack], and the job keeps the first line of the text as [ListedJob.Error].
+func (j *Job) GiveBackWithError(ctx context.Context, delay time.Duration, text string) error {
+	return j.end(ctx, j.retryRequest(delay, text))
+}
+
 // Snooze is like [Job.GiveBack], but this try is not counted. Use it to wait for something, such as a rate limit.
 func (j *Job) Snooze(ctx context.Context, delay time.Duration) error {
 	return j.end(ctx, j.giveBackRequest("snooze", delay))
@@ -115,11 +121,22 @@ func (j *Job) giveBackRequest(parameter string, delay time.Duration) request {
 	return r
 }
 
-func (j *Job) setAsideRequest(text string) request {
-	text = strings.ToValidUTF8(text, string(utf8.RuneError))
-	r := j.request(http.MethodPost)
-	r.query, r.body = "dead=true", strings.ToValidUTF8(text[:smaller(len(text), maxErrorTextBytes)], "") // drops a cut character
+func (j *Job) retryRequest(delay time.Duration, text string) request {
+	r := j.giveBackRequest("delay", delay)
+	r.setHeader("X-Job-Error", url.PathEscape(validPrefix(text, maxErrorHeaderBytes)))
 	return r
+}
+
+func (j *Job) setAsideRequest(text string) request {
+	r := j.request(http.MethodPost)
+	r.query, r.body = "dead=true", validPrefix(text, maxErrorTextBytes)
+	return r
+}
+
+// validPrefix returns the start of the text as valid UTF-8.
+func validPrefix(text string, maxBytes int) string {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	return strings.ToValidUTF8(text[:smaller(len(text), maxBytes)], "") // drops a cut character
 }
 
 // end sends a request that ends the receipt, and whose repeat is refused.

@@ -24,6 +24,9 @@ const (
 	jobNameTTL = 15 * time.Minute
 )
 
+// The part of an error that X-Job-Error carries, before percent-encoding.
+const maxErrorHeaderBytes = 1 << 10
+
 var (
 	jobPathPattern = regexp.MustCompile(`^(ready|later)/\d{16}-[0-9a-f]{24}$`)
 	receiptPattern = regexp.MustCompile(`^([\w-]+)\.([rl])\.(\d{16}-([0-9a-f]{24}))\.(\d+-\d+)$`)

@@ -16,6 +16,7 @@ const (
 	JobsReady   JobState = "ready"
 	JobsHeld    JobState = "held"
 	JobsDelayed JobState = "delayed"
+	JobsDead    JobState = "dead" // only in a [FoundJob]
 )
 
 // A ListedJob describes a job that [Queue.Jobs] has seen, without taking it.
@@ -30,6 +31,8 @@ type ListedJob struct {
 	// Worker is the holder's "HOST:PID", if it has given one. It and HoldLeft are set only for a held job.
 	Worker   string
 	HoldLeft time.Duration
+	// Error is the first line of the last failed try's error, or empty.
+	Error string
 }
 
 // A ListedQueue is a queue's name with its counts.
@@ -53,6 +56,18 @@ type listedJobJSON struct {
 	DueAtMs           int64 `json:"due_at_ms"`
 	DiedAtMs          int64 `json:"died_at_ms"`
 	HoldLeftMs        int64 `json:"hold_left_ms"`
+}
+
+func (j *listedJobJSON) toListed(entry Entry) ListedJob {
+	return ListedJob{ID: j.ID, Value: entry.Value, ContentType: entry.ContentType, DueAt: timeIfSet(j.DueAtMs),
+		Tries: j.Tries, Worker: j.Worker, HoldLeft: time.Duration(j.HoldLeftMs) * time.Millisecond, Error: j.Error}
+}
+
+func timeIfSet(unixMs int64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMs)
 }
 
 type jobPageJSON struct {
@@ -98,10 +113,7 @@ func (c *Client) Queues(ctx context.Context, folder string) (list QueueList, err
 func (q *Queue) Jobs(ctx context.Context, state JobState, fn func(ListedJob) error) error {
 	r := q.request(http.MethodGet, "/v1/jobs/", harmless)
 	r.query.add("state", string(state))
-	return q.eachJob(ctx, r, func(item *listedJobJSON, entry Entry) error {
-		return fn(ListedJob{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, DueAt: time.UnixMilli(item.DueAtMs),
-			Tries: item.Tries, Worker: item.Worker, HoldLeft: time.Duration(item.HoldLeftMs) * time.Millisecond})
-	})
+	return q.eachJob(ctx, r, func(item *listedJobJSON, entry Entry) error { return fn(item.toListed(entry)) })
 }
 
 func (q *Queue) eachJob(ctx context.Context, first request, visit func(*listedJobJSON, Entry) error) error {

@@ -42,6 +42,7 @@ type request struct {
 	isStream       bool   // the body of a success is left unread
 	isNeverResent  bool   // by net/http, which resends a GET on each idle connection that hangs up
 	leavesSilent   bool   // it is unrepeatable, but fails as soon as its node is silent and another is not
+	isSearch       bool   // its node gets the whole timeout, because another would have to start again
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards
 	wait   time.Duration

@@ -168,7 +168,7 @@ func (w *worker) giveBack(job *Job, failure error) error {
 	case isPermanent || job.Try >= w.tries:
 		request = job.setAsideRequest(fmt.Sprint(failure))
 	default:
-		request = job.giveBackRequest("delay", growingDelay(w.firstDelay, w.longestDelay, job.Try))
+		request = job.retryRequest(growingDelay(w.firstDelay, w.longestDelay, job.Try), fmt.Sprint(failure))
 	}
 	return w.retry(w.lasting, "give jobs back", func(r round) error {
 		if err := job.end(w.lasting, request); r.isFirst || !isAny(err, ErrJobLost) {

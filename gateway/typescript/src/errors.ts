@@ -66,11 +66,13 @@ export class ConditionFailed extends DistriKVError {
 export class LockTimeout extends ConditionFailed {}
 /** The job's receipt has ended: another worker has taken the job, or it was finished or given back. */
 export class JobLost extends ConditionFailed {}
+/** A worker holds the job, so it cannot be cancelled or started. */
+export class JobHeld extends ConditionFailed {}
 
 const BY_CODE: Record<string, typeof DistriKVError | undefined> = {
   overloaded: Overloaded, unavailable: Unavailable, unknown_outcome: UnknownOutcome, disk_full: DiskFull, io_error: IoError,
   corrupt: Corrupt, internal: InternalError, not_a_counter: NotACounter, reused: Reused, condition_failed: ConditionFailed,
-  lease_ended: LeaseEnded,
+  lease_ended: LeaseEnded, job_held: JobHeld, job_dead: ConditionFailed,
 };
 const BY_STATUS: Record<number, typeof DistriKVError | undefined> = {
   401: Unauthenticated, 403: Forbidden, 408: Unavailable, 413: TooLarge, 414: TooLarge, 429: Overloaded,

@@ -74,6 +74,8 @@ export interface HttpRequest {
   isUrgent?: boolean | undefined;
   /** Each attempt would take a job, so none stays open beside the next. */
   isTake?: boolean;
+  /** Its node gets the whole timeout, because another would have to start again. */
+  isSearch?: boolean;
   /** An abort lets an answer that is under way arrive, and returns it. A node undoes a take only if it has not answered yet. */
   outlastsAbort?: boolean;
   /** Requests with the same slot go to the same node while that serves them: to the primary of its shard, if the client knows it. */

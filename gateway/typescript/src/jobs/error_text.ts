@@ -1,4 +1,4 @@
-// The text that is stored with a dead job.
+// The text that is stored with a job that has failed.
 import type { PlainBytes } from "../bytes.js";
 
 const MOST_BYTES = 4096;
@@ -18,13 +18,13 @@ function summaryOf(thrown: unknown): string {
 }
 
 /** The type and the message of the error and of its causes, and then its stack. It is valid UTF-8, cut at a character. */
-export function errorText(thrown: unknown): PlainBytes {
+export function errorText(thrown: unknown, mostBytes = MOST_BYTES): PlainBytes {
   let text = summaryOf(thrown);
   for (let error = thrown, count = 0; isError(error) && error.cause !== undefined && count < MOST_CAUSES; count++) {
     text += `\nCaused by: ${summaryOf((error = error.cause))}`;
   }
   // In V8, the stack repeats the message.
   if (isError(thrown) && typeof thrown.stack === "string") text += `\n${thrown.stack.slice(thrown.stack.indexOf("\n    at ") + 1)}`;
-  const bytes = new Uint8Array(MOST_BYTES);
+  const bytes = new Uint8Array(mostBytes);
   return bytes.slice(0, new TextEncoder().encodeInto(text, bytes).written);
 }

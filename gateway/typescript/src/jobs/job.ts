@@ -1,6 +1,6 @@
 // A job, and what its receipt allows.
 import type { BatchOptions, Results } from "../batch.js";
-import { type Bytes, fromJsonField, type PlainBytes, type Query, toBytes } from "../bytes.js";
+import { type Bytes, fromJsonField, percentEncoded, type PlainBytes, type Query, toBytes } from "../bytes.js";
 import { Call, type CallOptions } from "../call.js";
 import { defineField } from "../entry.js";
 import { ConditionFailed, DistriKVError, JobLost } from "../errors.js";
@@ -11,7 +11,7 @@ import { durationText, LazyAbort, unlessAborted } from "../time.js";
 import type { CallName } from "../trace.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
 import { errorText } from "./error_text.js";
-import { checkedDelay, checkedHold } from "./layout.js";
+import { checkedDelay, checkedHold, MOST_ERROR_HEADER_BYTES } from "./layout.js";
 import { askQueueRoute } from "./routes.js";
 
 /** A job in the answer to a take, or in a list. */
@@ -60,9 +60,12 @@ export interface Taker {
 }
 
 /** A request that ends a receipt without finishing its job. */
-export type Return = Pick<HttpRequest, "query" | "body">;
+export type Return = Pick<HttpRequest, "query" | "headers" | "body">;
 
-export const givingBack = (delayMs: number): Return => ({ query: { delay: durationText(checkedDelay(delayMs)) } });
+export const givingBack = (delayMs: number, error: unknown): Return => ({
+  query: { delay: durationText(checkedDelay(delayMs)) },
+  headers: { "X-Job-Error": error === undefined ? undefined : percentEncoded(errorText(error, MOST_ERROR_HEADER_BYTES)) },
+});
 export const snoozing = (delayMs: number): Return => ({ query: { snooze: durationText(checkedDelay(delayMs)) } });
 export const settingAside = (error: unknown): Return => ({ query: { dead: true }, body: errorText(error) });
 
@@ -110,9 +113,10 @@ export class Job extends StoredJob {
     await this.#extend(() => (this.#taker.isWorker ? Math.max(holdMs, this.#taker.holdMs) : holdMs), options);
   }
 
-  /** The job is due again after the delay. It has used a try. */
-  async giveBack(delayMs = 0, options: CallOptions = {}): Promise<void> {
-    await this.return(givingBack(delayMs), checkedOptions("call", options));
+  /** The job is due again after the delay. It has used a try, and keeps the first line of `error`, which may also be a string. */
+  async giveBack(delayMs = 0, options: CallOptions & { error?: unknown } = {}): Promise<void> {
+    checkedOptions("call", options, ["error"]);
+    await this.return(givingBack(delayMs, options.error), options);
   }
 
   /** The job is due again after the delay, and this try is not counted. */

@@ -14,6 +14,8 @@ const [SHORTEST_HOLD_MS, LONGEST_HOLD_MS] = [100, 86_400_000];
 const [TIME_DIGITS, ID_DIGITS, HASH_DIGITS] = [16, 24, 32];
 /** Of the record of a job's name. It outlasts the result of an idempotent write. */
 export const NAME_RECORD_TTL_MS = 900_000;
+/** The part of an error that X-Job-Error carries, before percent-encoding. */
+export const MOST_ERROR_HEADER_BYTES = 1024;
 
 /** The prefix of the queue's keys. Throws TypeError for an invalid name. */
 export function baseOf(name: unknown): string {

@@ -36,6 +36,8 @@ export interface ListedJob extends StoredJob {
   /** Of a held job, if its worker has given a name. */
   readonly worker: string | undefined;
   readonly holdLeftMs: number | undefined;
+  /** The first line of the last failed try's error. */
+  readonly error: string | undefined;
 }
 
 /** A job that release 0.8.0 has set aside lacks these fields. */
@@ -46,20 +48,28 @@ export interface DeadJob extends StoredJob {
   readonly diedAtMs: number | undefined;
 }
 
+export type FoundJob = (ListedJob & { readonly state: JobState }) | (DeadJob & { readonly state: "dead" });
+
 export type StatusJson = Partial<QueueStatus> & { oldest_age_ms?: number };
-export type ListedJson = JobJson & { due_at_ms: number; tries: number; worker?: string; hold_left_ms?: number };
+export type ListedJson = JobJson & { due_at_ms: number; tries: number; worker?: string; hold_left_ms?: number; error?: string };
 export type DeadJson = JobJson & { error?: string; tries?: number; died_at_ms?: number };
+export type FoundJson = (ListedJson & { state: JobState }) | (DeadJson & { state: "dead" });
 
 export function statusOf({ ready = 0, held = 0, delayed = 0, dead = 0, oldest_age_ms, capped = false, paused = false }: StatusJson): QueueStatus {
   return { ready, held, delayed, dead, oldestAgeMs: oldest_age_ms, capped, paused };
 }
 
 export function listedJobOf(json: ListedJson): ListedJob {
-  return Object.assign(new StoredJob(json), { dueAtMs: json.due_at_ms, tries: json.tries, worker: json.worker, holdLeftMs: json.hold_left_ms });
+  const { due_at_ms: dueAtMs, tries, worker, hold_left_ms: holdLeftMs, error } = json;
+  return Object.assign(new StoredJob(json), { dueAtMs, tries, worker, holdLeftMs, error });
 }
 
 export function deadJobOf(json: DeadJson): DeadJob {
   return Object.assign(new StoredJob(json), { error: json.error, tries: json.tries, diedAtMs: json.died_at_ms });
+}
+
+export function foundJobOf(json: FoundJson): FoundJob {
+  return json.state === "dead" ? Object.assign(deadJobOf(json), { state: json.state }) : Object.assign(listedJobOf(json), { state: json.state });
 }
 
 export async function listQueues(nodes: Nodes, given: unknown, options: CallOptions): Promise<QueueList> {

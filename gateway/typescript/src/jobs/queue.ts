@@ -2,6 +2,7 @@
 import type { Outcome } from "../batch.js";
 import type { Bytes, Query } from "../bytes.js";
 import { Call, type CallOptions, type Wait, type WriteOptions } from "../call.js";
+import { UnknownOutcome } from "../errors.js";
 import type { HttpRequest, Nodes, Reply } from "../nodes.js";
 import { jobAdd, type JobOptions, type Operation } from "../operations.js";
 import { checkedOptions, NO_OPTIONS } from "../options.js";
@@ -17,7 +18,8 @@ import { Job, type Taker } from "./job.js";
 import { holdOf, type TakeOptions, type WorkOptions, workSettings } from "./job_options.js";
 import { baseOf } from "./layout.js";
 import {
-  type DeadJob, deadJobOf, type DeadJson, type JobState, type ListedJob, listedJobOf, type ListedJson, type QueueStatus, type StatusJson, statusOf,
+  type DeadJob, deadJobOf, type DeadJson, type FoundJob, foundJobOf, type FoundJson, type JobState, type ListedJob, listedJobOf, type ListedJson,
+  type QueueStatus, type StatusJson, statusOf,
 } from "./lists.js";
 import { askQueueRoute, queuePath, type QueueRoute, requireSafePath } from "./routes.js";
 import { type Handler, lazyHandler } from "./run.js";
@@ -123,6 +125,24 @@ export class JobQueue {
     }
   }
 
+  /** Returns the job with its state, or undefined. As cancel() and start() do, it searches the queue, which takes seconds in a long one. */
+  async find(id: string, options: CallOptions = {}): Promise<FoundJob | undefined> {
+    return this.#search("GET", id, options, (reply) => foundJobOf(reply.expect(200).json() as FoundJson));
+  }
+
+  /**
+   * Deletes a job that is ready, delayed or dead. Returns false if there is no such job, and throws JobHeld if a worker has it.
+   * After UnknownOutcome, a job that is gone was either cancelled or finished.
+   */
+  async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#search("DELETE", id, options, (reply) => reply.expect(204))) !== undefined;
+  }
+
+  /** Ends a job's delay, if it has one. Returns false if there is no such job. Throws JobHeld, or ConditionFailed if it is dead. */
+  async start(id: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#search("POST", id, options, (reply) => reply.expect(204))) !== undefined;
+  }
+
   /** Makes a dead job ready, with all its tries. Returns false if there is no such job. */
   async revive(id: string, options: CallOptions = {}): Promise<boolean> {
     return (await this.#changeDead("POST", { id: checkedId(id) }, options)) > 0;
@@ -149,6 +169,18 @@ export class JobQueue {
 
   #changePause(method: "PUT" | "DELETE", options: CallOptions): Promise<Reply> {
     return this.#call("queue", checkedOptions("call", options), async (traced) => (await this.#ask("paused", { method }, traced)).expect(204));
+  }
+
+  #search<T>(method: "GET" | "DELETE" | "POST", id: string, options: CallOptions, read: (reply: Reply) => T): Promise<T | undefined> {
+    const request = { method, path: queuePath("jobs", this.name), query: { id: checkedId(id) }, isSearch: true };
+    return this.#call("queue", checkedOptions("call", options), async (traced) => {
+      await requireSafePath(this.#nodes, this.name, traced);
+      const call = new Call(this.#nodes, method === "GET" ? "harmless" : "idempotent", traced);
+      const reply = await askQueueRoute(this.#nodes, call, request);
+      if (!isMissing(reply)) return read(reply);
+      if (method !== "GET" && call.isInDoubt) throw new UnknownOutcome("the job is gone, but an earlier attempt may have succeeded");
+      return undefined;
+    });
   }
 
   #taker(holdMs: number, isWorker: boolean): Taker {
@@ -186,7 +218,7 @@ export class JobQueue {
   }
 }
 
-/** Without an id, the request would apply to all dead jobs. */
+/** Without an id, the request would apply to all dead jobs, or list the ready ones. */
 function checkedId(given: unknown): string {
   if (typeof given === "string" && given !== "") return given;
   throw new TypeError(`expected a job's id, not ${String(given)}`);

@@ -188,10 +188,10 @@ export class Worker {
     if (kind === "threw" && isStopping) return snoozing(0);
     if (job.attempt >= this.settings.tries) return settingAside(error);
     try {
-      return givingBack(isolated(this.settings.retryDelayMs, job, error));
+      return givingBack(isolated(this.settings.retryDelayMs, job, error), error);
     } catch (fault) {
       this.#report(fault, job);
-      return givingBack(growingDelayMs(job));
+      return givingBack(growingDelayMs(job), error);
     }
   }
 
