@@ -523,6 +523,64 @@ class Json(InterfaceTest):
         self.assertEqual(self.stored(self.prefix), {})
 
 
+class JobsById(HookTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_node(relayed=True)
+
+    def by_id(self, verb: str, job_id: str) -> str:
+        """The result, or the kind of the error."""
+        call = self.call(f"queue_{verb}", QUEUE, job_id)
+        self.assertEqual([(one.operation, one.key, bool(one.error)) for one in call.records], [("queue", QUEUE, not call.succeeds())], call)
+        return call.result() if call.succeeds() else self.failure(call).kind
+
+    def test_a_job_is_found_started_and_cancelled_unless_it_is_held(self) -> None:
+        self.start_client(hook="record")
+        job, error = self.add("mail", "delay=1h"), "1+1 ≠ 3, 100%41"
+
+        def check(*expected: object) -> None:
+            self.assertEqual(json.loads(self.by_id("find", job)), list(expected))
+
+        check("delayed", "mail", 0, "")
+        self.assertEqual([self.by_id("start", job) for _ in range(2)], ["changed"] * 2)
+        check("ready", "mail", 0, "")
+        self.call("queue_take", QUEUE).result()
+        self.assertEqual([self.by_id(verb, job) for verb in ("cancel", "start")], ["jobheld"] * 2)
+        check("held", "mail", 1, "")
+        self.call("queue_give_back", QUEUE, f"{error}\r\n{'é' * 10_000}").result()
+        check("delayed", "mail", 1, error)
+        self.assertEqual(json.loads(self.call("queue_errors", QUEUE).result()), [error])
+        self.assertEqual(self.by_id("start", job), "changed")
+        for verb in "queue_take", "queue_set_aside":
+            self.call(verb, QUEUE).result()
+        self.assertEqual(self.by_id("start", job), "conditionfailed")
+        for verb in "queue_find", "queue_cancel", "queue_start", "cancel_nothing":
+            self.assertIn(self.failure(self.call(verb, QUEUE, "")).kind, ("typeerror", "badrequest"), verb)
+        check("dead", "mail", 2, "failed")
+        self.assertEqual([self.by_id(verb, job) for verb in ("cancel", "cancel", "start", "find")], ["changed", "missing", "missing", "missing"])
+        self.assertEqual(self.counts(), {})
+
+    def test_a_cancel_whose_reply_is_lost_is_unknown_and_a_resent_add_does_not_undo_it(self) -> None:
+        self.start_client(hook="record")
+        losses: list[Loss] = []
+        self.relays["a"].inspect = lambda message: losses.pop() if losses and b" /v1/jobs/" in message else None
+        for name, loss, expected in ("first", Loss.REQUEST, "changed"), ("second", Loss.REPLY, "unknownoutcome"):
+            job = self.call("queue_add_once", QUEUE, name).result()
+            self.assertIn("ready", self.by_id("find", job))  # an HTTP library may silently repeat a request on a reused connection
+            losses.append(loss)
+            self.assertEqual((self.by_id("cancel", job), losses), (expected, []))
+            self.assertEqual(self.call("queue_add_once", QUEUE, name).result(), job)
+            losses.append(loss)
+            self.assertEqual((self.by_id("find", job), losses, self.counts()), ("missing", [], {}))
+
+    def test_a_slow_search_is_not_repeated(self) -> None:
+        self.start_client(hook="record", timeout_ms=12_000)
+        job = self.add("mail")
+        self.relays["a"].reply_delay_s = lambda message: 6.5 if b" /v1/jobs/" in message else 0  # other requests are repeated by then
+        call = self.call("queue_cancel", QUEUE, job)
+        self.assertEqual((call.result(), self.record_of(call).attempts), ("changed", 1))
+
+
 class Workers(InterfaceTest):
     @classmethod
     def build(cls) -> None:
@@ -551,4 +609,4 @@ class Workers(InterfaceTest):
 
 
 # The groups with the longest scenarios start first.
-GROUPS = Faults, Workers, Connecting, Hook, Errors, Json
+GROUPS = Faults, JobsById, Workers, Connecting, Hook, Errors, Json

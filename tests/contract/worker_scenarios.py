@@ -243,7 +243,8 @@ class Failing(WorkerTest):
             self.use_tries(job, try_number - 1)
             began, worker = now_ms(), self.worker()
             self.settles(delayed=count)
-            [due_at] = [one["due_at_ms"] for one in self.jobs("delayed") if one["value"] == job]
+            [(due_at, error)] = [(one["due_at_ms"], one.get("error", "")) for one in self.jobs("delayed") if one["value"] == job]
+            self.assertIn("broken", error)
             self.assertTrue(began + 0.75 * pause_ms - 1 <= due_at <= now_ms() + pause_ms, (try_number, due_at - began))
             self.assertEqual(worker.stop(), 0)
 

@@ -56,6 +56,9 @@ func performObserved(ctx context.Context, c call, _ *distrikv.Client, line field
 		details := &distrikv.Error{Index: -1}
 		errors.As(err, &details)
 		failure := fields{"kind": strings.ReplaceAll(string(details.Code), "_", ""), "text": textOf(err), "key": details.Key, "index": nil, "dump": dumpOf(err)}
+		if errors.Is(err, distrikv.ErrJobHeld) && errors.Is(err, distrikv.ErrConditionFailed) {
+			failure["kind"] = "jobheld"
+		}
 		if details.Index >= 0 {
 			failure["index"] = details.Index
 		}
@@ -148,6 +151,13 @@ func jsonOf(value any) string {
 
 func errorOf[T any](_ T, err error) (string, error) { return "", err }
 
+func unlessMissing(value string, err error) (string, error) {
+	if errors.Is(err, distrikv.ErrNotFound) {
+		return "missing", nil
+	}
+	return value, err
+}
+
 func (c call) runAdded(ctx context.Context, client *distrikv.Client) (string, error) {
 	handle, _ := kept.Load(c.Key)
 	switch c.Verb {
@@ -200,6 +210,26 @@ func (c call) runAdded(ctx context.Context, client *distrikv.Client) (string, er
 		return "", handle.(*distrikv.Job).SetAside(ctx, "failed")
 	case "queue_status":
 		return errorOf(client.Queue(c.Key).Status(ctx))
+	case "queue_add_once":
+		return client.Queue(c.Key).Add(ctx, []byte(c.Data), distrikv.IdempotencyKey(c.Data))
+	case "queue_give_back":
+		return "", handle.(*distrikv.Job).GiveBackWithError(ctx, time.Hour, c.Data)
+	case "queue_errors":
+		var texts []string
+		err := client.Queue(c.Key).Jobs(ctx, distrikv.JobsDelayed, func(job distrikv.ListedJob) error {
+			texts = append(texts, job.Error)
+			return nil
+		})
+		return jsonOf(texts), err
+	case "queue_find":
+		job, err := client.Queue(c.Key).Find(ctx, c.Data)
+		return unlessMissing(jsonOf([]any{job.State, string(job.Value), job.Tries, job.Error}), err)
+	case "queue_cancel":
+		return unlessMissing("changed", client.Queue(c.Key).Cancel(ctx, c.Data))
+	case "queue_start":
+		return unlessMissing("changed", client.Queue(c.Key).Start(ctx, c.Data))
+	case "cancel_nothing":
+		return "", client.Queue(c.Key).Cancel(ctx, "")
 	case "revive_nothing":
 		return "", client.Queue(c.Key).Revive(ctx, "")
 	case "delete_dead_nothing":
@@ -208,10 +238,7 @@ func (c call) runAdded(ctx context.Context, client *distrikv.Client) (string, er
 		return errorOf(client.DeleteAll(ctx, ""))
 	case "get_json":
 		value, err := distrikv.GetJSON[any](ctx, client, c.Key)
-		if errors.Is(err, distrikv.ErrNotFound) {
-			return "missing", nil
-		}
-		return jsonOf(value), err
+		return unlessMissing(jsonOf(value), err)
 	case "put_json":
 		var value any
 		check(json.Unmarshal([]byte(c.Data), &value))

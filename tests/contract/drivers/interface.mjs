@@ -85,6 +85,16 @@ export function extend(kv, clients, verbs) {
     queue_finish: (_, queue) => kept.get(queue).finish(),
     queue_set_aside: (_, queue) => kept.get(queue).setAside("failed"),
     queue_status: (client, queue) => client.queue(queue).status(),
+    queue_add_once: (client, queue, name) => client.queue(queue).add(name, { idempotencyKey: name }),
+    queue_give_back: (_, queue, error) => kept.get(queue).giveBack(HOUR_MS, { error }),
+    queue_errors: async (client, queue) => JSON.stringify(await Array.fromAsync(client.queue(queue).jobs("delayed"), (job) => job.error)),
+    async queue_find(client, queue, id) {
+      const job = await client.queue(queue).find(id);
+      return job ? JSON.stringify([job.state, job.value, job.tries, job.error ?? ""]) : "missing";
+    },
+    queue_cancel: async (client, queue, id) => (await client.queue(queue).cancel(id) ? "changed" : "missing"),
+    queue_start: async (client, queue, id) => (await client.queue(queue).start(id) ? "changed" : "missing"),
+    cancel_nothing: (client, queue) => client.queue(queue).cancel(undefined),
     revive_nothing: (client, queue) => client.queue(queue).revive(undefined),
     delete_dead_nothing: (client, queue) => client.queue(queue).dropDead(undefined),
     delete_all_nothing: (client) => client.deleteAll(undefined),

@@ -79,6 +79,24 @@ async def take(client: Any, queue: str, _: str) -> bytes:
     return str(kept[queue].receipt).encode()
 
 
+async def find(client: Any, queue: str, job_id: str) -> bytes:
+    job = await done(client.queue(queue).find(job_id))
+    return json.dumps([job.state, job.value.decode(), job.tries, job.error or ""]).encode() if job else b"missing"
+
+
+async def changed(result: Any) -> bytes:
+    return b"changed" if await done(result) else b"missing"
+
+
+async def add_once(client: Any, queue: str, name: str) -> bytes:
+    return str(await done(client.queue(queue).add(name, once=name))).encode()
+
+
+async def delayed_errors(client: Any, queue: str, _: str) -> bytes:
+    jobs = client.queue(queue).jobs("delayed")
+    return json.dumps([job.error for job in ([one async for one in jobs] if client.is_async else jobs)]).encode()
+
+
 async def get_json(client: Any, key: str, _: str) -> bytes:
     value = await done(client.get_json(key, default=MISSING))
     return b"missing" if value is MISSING else json.dumps(value).encode()
@@ -129,6 +147,13 @@ VERBS: dict[str, Verb] = {
     "queue_finish": lambda _, queue, __: kept[queue].finish(),
     "queue_set_aside": lambda _, queue, __: kept[queue].set_aside("failed"),
     "queue_status": lambda client, queue, _: client.queue(queue).counts(),
+    "queue_add_once": add_once,
+    "queue_give_back": lambda _, queue, error: kept[queue].give_back(3600, error=error),
+    "queue_errors": delayed_errors,
+    "queue_find": find,
+    "queue_cancel": lambda client, queue, job_id: changed(client.queue(queue).cancel(job_id)),
+    "queue_start": lambda client, queue, job_id: changed(client.queue(queue).start(job_id)),
+    "cancel_nothing": lambda client, queue, _: client.queue(queue).cancel(None),
     "revive_nothing": lambda client, queue, _: client.queue(queue).revive(None),
     "delete_dead_nothing": lambda client, queue, _: client.queue(queue).delete_dead(None),
     "delete_all_nothing": lambda client, *_: client.delete_all(None),
