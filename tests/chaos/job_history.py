@@ -2,6 +2,7 @@
 
 import collections
 import dataclasses
+import itertools
 import math
 import re
 from collections.abc import Iterator, Mapping, Set
@@ -15,6 +16,7 @@ QUEUE_KEY = re.compile(r"\w+/\{\w+\}\.queue/(\w+)/(.*)")
 POISON, PLAIN = "poison", "plain"  # the ends of jobs that always fail, and that are finished without an effect
 OWN_ERROR = "set aside by "  # begins the errors that the test's own requests store
 ENDINGS = "give back", "snooze", "set aside"
+BY_ID = "cancel", "start"
 HOLD_S, TRIES = 3, 4
 EARLY_S = 1  # by which a hold may end early
 State = dict[str, str]
@@ -24,7 +26,7 @@ State = dict[str, str]
 class Call:
     """One request. Its times enclose it. A take has a job only if it was given one."""
 
-    kind: str  # add, take, extend, finish, revive, or one of ENDINGS. Without a job: pause, resume or list
+    kind: str  # add, take, extend, finish, revive, or one of ENDINGS or BY_ID. Without a job: pause, resume or list
     job: str = ""  # the job's value, which is unique
     try_number: int = 0
     claim: int = 0  # the version in the receipt. It rises with each take, also if a snooze or a revival repeats the try's number
@@ -32,7 +34,7 @@ class Call:
     id: str = ""
     text: str = ""  # the error that a job is set aside with, or that the list showed before its revival
     has_writes: bool = False  # it is a transaction that also writes the job's order or effect
-    outcome: str = "unknown"  # or ok, or refused
+    outcome: str = "unknown"  # or ok, refused, or missing: the search has found no such job
     invoked: float = 0
     returned: float = math.inf
 
@@ -41,7 +43,8 @@ class JobCalls:
     """The calls about one job, without those that were refused."""
 
     def __init__(self, calls: list[Call]) -> None:
-        self._calls = [call for call in calls if call.outcome != "refused"]
+        self._calls = [call for call in calls if call.outcome not in ("refused", "missing")]
+        self.misses = [call for call in calls if call.outcome == "missing"]
         self.takes = sorted(self.done("take"), key=lambda take: take.claim)
         self.ids = {call.id for call in self._calls if call.id}
         self.first_add = min((add.invoked for add in self.possible("add")), default=0)
@@ -55,6 +58,11 @@ class JobCalls:
     def endings(self, take: Call, begun_by: float = math.inf) -> dict[str, Call]:
         """The calls that may have ended the take's receipt, by kind."""
         return {kind: call for kind in ENDINGS for call in self.possible(kind, begun_by) if call.claim == take.claim}
+
+    def early_s(self, take: Call, claimed: float, call: Call) -> float:
+        """By how much the call has returned before the take's hold ended, if nothing excuses that. The hold began after `claimed`."""
+        held_until = HOLD_S + max([claimed, *(one.invoked for one in self.done("extend") if one.claim == take.claim)])
+        return held_until - call.returned if call.returned < held_until - EARLY_S and not self.endings(take, call.returned) else 0
 
     def may_be_revived(self, after: float, begun_by: float) -> bool:
         return any(call.outcome == "unknown" or call.returned > after for call in self.possible("revive", begun_by))
@@ -93,9 +101,8 @@ def take_problems(calls: JobCalls) -> Iterator[str]:
     for take, following in zip(calls.takes, calls.takes[1:]):
         yield from try_problems(calls, take, following)
         claimed = max(claimed, take.invoked)
-        held_until = HOLD_S + max([claimed, *(one.invoked for one in calls.done("extend") if one.claim == take.claim)])
-        if following.returned < held_until - EARLY_S and not calls.endings(take, following.returned):
-            yield f"was retaken {held_until - following.returned:.1f} s before the hold of try {take.try_number} ended"
+        if early_s := calls.early_s(take, claimed, following):
+            yield f"was retaken {early_s:.1f} s before the hold of try {take.try_number} ended"
 
 
 def receipt_problems(calls: JobCalls) -> Iterator[str]:
@@ -106,6 +113,24 @@ def receipt_problems(calls: JobCalls) -> Iterator[str]:
         if (any(take.claim > call.claim for take in calls.done("take", call.invoked))
                 or any(ending.claim == call.claim for kind in ENDINGS for ending in calls.done(kind, call.invoked))):
             yield f"accepted the ended receipt of try {call.try_number} to {call.kind}"
+
+
+def cancel_problems(calls: JobCalls) -> Iterator[str]:
+    cancels = calls.done("cancel")
+    if cancels and calls.done("finish"):
+        yield "was both cancelled and finished"
+    if len(cancels) > 1:
+        yield f"was cancelled {len(cancels)} times"
+    for cancel, take in itertools.product(cancels, calls.takes):
+        if early_s := calls.early_s(take, max(calls.first_add, take.invoked), cancel):
+            yield f"was cancelled {early_s:.1f} s before the hold of try {take.try_number} ended"
+    for miss in calls.misses:
+        if not calls.possible("finish", miss.returned) and not calls.possible("cancel", miss.returned):
+            yield f"was missing for a {miss.kind}, although nobody had finished or cancelled it"
+    gone = min((call.returned for call in (*cancels, *calls.misses)), default=math.inf)
+    for kind in "take", "extend", "revive", *ENDINGS, *BY_ID:
+        if any(call.invoked > gone for call in calls.done(kind)):
+            yield f"was cancelled or missing, but a later {kind} has succeeded"
 
 
 def error_problems(calls: JobCalls, text: str, earliest: float, latest: float) -> Iterator[str]:
@@ -139,12 +164,15 @@ def history_problems(history: list[Call]) -> list[str]:
     for job, calls in by_job(history).items():
         while_paused = (f"was taken while {queue} was paused" for take in calls.takes for queue, began, ended in pauses
                         if take.queue == queue and began < max(take.invoked, calls.first_add) and take.returned < ended)
-        problems += [f"{job} {problem}" for problem in (*take_problems(calls), *receipt_problems(calls), *while_paused, *listing_problems(calls))]
+        problems += [f"{job} {problem}" for problem in (*take_problems(calls), *receipt_problems(calls), *cancel_problems(calls), *while_paused,
+                                                        *listing_problems(calls))]
     return problems
 
 
 def effect_problems(job: str, calls: JobCalls, state: State, earliest: float, latest: float) -> Iterator[str]:
     effects, finisher = int(state.get(EFFECTS + job, 0)), int(state.get(FINISHERS + job, 0))
+    if effects and calls.done("cancel"):
+        yield "was cancelled, but has the effect of a finish"
     if effects > 1:
         yield f"took effect {effects} times"
     elif not effects and any(finish.has_writes for finish in calls.done("finish", earliest)):
@@ -159,11 +187,13 @@ def presence_problems(job: str, calls: JobCalls, state: State, folders: list[str
     """`folders` are those of the queue that have the job."""
     adds, has_effect, has_order = calls.possible("add", latest), EFFECTS + job in state, ORDERS + job in state
     is_known = bool(folders) or has_effect
-    may_have_gone = any(not finish.has_writes for finish in calls.possible("finish", latest))
+    may_have_gone = any(not finish.has_writes for finish in calls.possible("finish", latest)) or bool(calls.possible("cancel", latest))
     if len(folders) > 1:
         yield f"is stored several times: {folders}"
     if folders and (has_effect or calls.done("finish", earliest)):
         yield f"was finished, but is still in {folders[0]}/"
+    if folders and (calls.done("cancel", earliest) or any(miss.returned < earliest for miss in calls.misses)):
+        yield f"was cancelled or missing, but is still in {folders[0]}/"
     if (is_known or has_order) and not adds:
         yield "exists, although its add was refused or never sent"
     if (has_order or calls.done("add", earliest) or calls.done("take", earliest)) and not (is_known or may_have_gone):

@@ -19,7 +19,7 @@ from typing import Any
 import distrikv
 import job_history
 from clients import TIMEOUT_S, Failed, Hosts, curl, until_done
-from job_history import HOLD_S, JOBS, TRIES, Call
+from job_history import BY_ID, HOLD_S, JOBS, TRIES, Call
 from job_operator import JobOperator
 from journal import Journal
 from nodes import PATIENCE_S, eventually, poll
@@ -29,7 +29,7 @@ QUEUES = {f"{JOBS}mail": ("producer", "worker", "worker"), f"{JOBS}print": ("pro
 CALM_S = 2.0  # between two pauses or kills of a queue's producer, or of its workers
 LONGEST_PAUSE_S = 2 * HOLD_S
 REQUEST_S = 0.01  # a signal within this time may hit an open request
-RESTART_S, OPERATOR_REST_S = 0.3, 3.0
+RESTART_S, OPERATOR_REST_S, CHANGE_REST_S = 0.3, 3.0, 0.5
 UNKNOWN, REFUSED = (0, 504), (429, 503, 507)
 
 
@@ -63,6 +63,7 @@ class JobLoad:
 
     def __init__(self, hosts: Hosts, seed: int, journal: Journal, old_release: Callable[[], pathlib.Path | None]) -> None:
         self._hosts, self._seed, self._journal, self._old_release = hosts, seed, journal, old_release
+        self._is_upgrade = old_release() is not None
         if release := old_release():
             (journal.folder / "released").mkdir()
             (journal.folder / "released/distrikv").symlink_to(release / "python-distrikv")
@@ -78,6 +79,7 @@ class JobLoad:
                          for queue, roles in QUEUES.items() for role in roles]
         self._operators = [JobOperator(queue, hosts, random.Random(f"{seed} {queue}"), self.history, self._record) for queue in QUEUES]
         self._threads += [journal.repeat(one.step, OPERATOR_REST_S, self._stop_producers) for one in self._operators]
+        self._threads += [journal.repeat(one.change_a_job, CHANGE_REST_S, self._stop_producers) for one in self._operators]
 
     def _stop_of(self, role: str) -> threading.Event:
         return self._stop_producers if role == "producer" else self._stop_workers
@@ -118,6 +120,8 @@ class JobLoad:
             call.outcome = "ok"
         elif status in REFUSED or (status == 412 and call.try_number):
             call.outcome = "refused"
+        elif call.kind in BY_ID and (status in (404, 409) or (status == 405 and self._is_upgrade)):  # 0.9.0 lacks these requests
+            call.outcome = "missing" if status == 404 else "refused"
         elif status not in UNKNOWN and (status, call.kind) != (404, "revive"):  # an earlier attempt may have revived it
             self._journal.violation("job queue", f"{call} got {status}: {error}")
 
@@ -175,7 +179,7 @@ class JobLoad:
         self._journal.count("retaken jobs", sum(self._was_retaken(take) for _, take in self._hit))
         self._journal.count("dead jobs", sum(".queue/dead/" in key for key in state))
         self._journal.count("certain pauses", len(list(job_history.certain_pauses(self.history))))
-        for what, kind in ("snoozes", "snooze"), ("revivals", "revive"):
+        for what, kind in ("snoozes", "snooze"), ("revivals", "revive"), ("cancelled jobs", "cancel"), ("started jobs", "start"):
             self._journal.count(what, sum((call.kind, call.outcome) == (kind, "ok") for call in self.history))
         assert self._journal.counts["jobs"], "no job was finished"
 

@@ -1,4 +1,4 @@
-"""An operator who pauses and resumes a queue, and revives its dead jobs."""
+"""An operator who pauses and resumes a queue, revives its dead jobs, and cancels and starts others."""
 
 import random
 import time
@@ -10,6 +10,7 @@ from job_history import POISON, Call
 from nodes import NO_ANSWER, Response, request
 
 PAUSES_S = 0.3, 1.5
+RECENT_CALLS, RECENT_JOBS = 100, 3  # older jobs are mostly finished
 
 
 class JobOperator:
@@ -40,6 +41,14 @@ class JobOperator:
             for job in page.json()["items"]:
                 if not job["value"].endswith(POISON):
                     self._send(Call("revive", job["value"], text=job.get("error", "")), "POST", "dead", f"?id={job['id']}")
+
+    def change_a_job(self) -> None:
+        """It races with the workers, which may be taking or finishing that job."""
+        recent = list({call.id: call.job for call in self._history[-RECENT_CALLS:] if call.id and call.queue == self._queue}.items())
+        if recent:
+            job_id, job = self._choice.choice(recent[-RECENT_JOBS:])
+            kind, method = self._choice.choice([("cancel", "DELETE"), ("start", "POST")])
+            self._send(Call(kind, job), method, "jobs", f"?id={job_id}")
 
     def step(self) -> None:
         if self._send(Call("pause"), "PUT", "paused"):

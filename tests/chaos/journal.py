@@ -11,7 +11,7 @@ MAX_SHOWN = 3  # violations of one kind; journal.log has all
 TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates", "fenced out", "waits", "scans", "events", "gaps",
           "stream calls from Node", "stream calls from Go", "revoked streams",
           "abandoned calls", "interrupted calls", "jobs", "retaken jobs", "dead jobs", "certain pauses", "snoozes", "revivals",
-          "jobs in loops", "disturbed loops",
+          "cancelled jobs", "started jobs", "jobs in loops", "disturbed loops",
           "drills", "rolled-back folders", "rolled-back migrations", "rolled-back seats", "conflicts", "files set aside",
           "commands", "faults", "damaged files", "takeovers", "progress checks", "missing volumes", "forced promotions", "restores",
           "listed changes", "rollbacks", "undone records", "deaths", "replacements",

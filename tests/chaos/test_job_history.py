@@ -158,6 +158,32 @@ class Checks(unittest.TestCase):
         self.expect(history_problems([ADD, pause, waiting, resume]))
         self.expect(history_problems([call("add", 8), pause, waiting, resume]), words)
 
+    def test_a_job_is_cancelled_or_finished_but_never_both(self) -> None:
+        for cancelled, finished, words in ("ok", "ok", "both cancelled and finished"), ("ok", "refused", None), ("unknown", "ok", None), ("missing", "ok", None):
+            self.expect(history_problems([ADD, FIRST, call("cancel", 10, outcome=cancelled), finish(10, 1, finished)]), words)
+        history = [ADD, FIRST, call("cancel", 10), finish(10, 1, "unknown")]
+        self.expect(state_problems(history, effect(1)), "was cancelled, but has the effect")
+        self.expect(state_problems(history, {}))
+
+    def test_only_a_cancel_that_may_have_worked_removes_a_job(self) -> None:
+        for outcome, state, words in (("ok", {}, None), ("ok", READY, "still in ready/"), ("unknown", {}, None), ("unknown", READY, None),
+                                      ("refused", {}, "j was lost"), ("missing", {}, "j was lost"), ("missing", DEAD, "still in dead/")):
+            self.expect(state_problems([ADD, call("cancel", 5, outcome=outcome)], state), words)
+        self.expect(state_problems([ADD, call("start", 5)], {}), "j was lost")
+        for state, at, words in (READY, 2, None), ({}, 2, "j was lost"), (READY, 9, "still in ready/"):
+            self.expect(state_problems([ADD, call("cancel", 5)], state, at, at + 1), words)
+
+    def test_a_held_job_is_not_cancelled_and_a_cancelled_one_stays_gone(self) -> None:
+        for calls, words in (([FIRST, call("cancel", 1)], "before the hold of try 1 ended"), ([FIRST, call("cancel", 1 + HOLD_S)], None),
+                             ([FIRST, call("give back", 1.2, 1), call("cancel", 1.5)], None), ([call("cancel", 5), SECOND], "a later take"),
+                             ([call("cancel", 5), call("start", 6)], "a later start"), ([call("cancel", 5)] * 2, "cancelled 2 times")):
+            self.expect(history_problems([ADD, *calls]), words)
+
+    def test_a_search_misses_only_a_job_that_is_gone(self) -> None:
+        miss, unknown = call("start", 5, outcome="missing"), call("cancel", 4, outcome="unknown")
+        for calls, words in ([miss], "nobody had finished or cancelled"), ([unknown, miss], None), ([unknown, miss, SECOND], "a later take"):
+            self.expect(history_problems([ADD, *calls]), words)
+
     def test_the_loops_lose_no_job_and_repeat_no_effect(self):
         for job, is_acknowledged, returned, state, words in (
                 ("j finish=key", True, set(), {LOOP_EFFECTS + "j": "1"}, None), ("j finish=key", True, {"j"}, {}, "j was lost"),
