@@ -5,10 +5,13 @@ import contextvars
 import dataclasses
 import logging
 from collections.abc import Callable, Iterator
-from typing import Optional
+from typing import Optional, TypeVar
 
 from .clock import monotonic
 from .key_text import text_of
+
+A = TypeVar("A")
+T = TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,6 +47,17 @@ class CallTrace:
         finally:
             with contextlib.suppress(ValueError):  # another thread ends the coroutine of a caller that has left
                 current_trace.reset(token)
+
+    def run(self, call: Callable[[A], T], argument: A) -> T:
+        """Traces and reports a call that is no coroutine."""
+        try:
+            with self.as_current():
+                result = call(argument)
+        except BaseException as error:
+            self.report(error)
+            raise
+        self.report(None)
+        return result
 
     def note_attempt(self, node: str) -> None:
         if self._failure or not self._attempts:

@@ -28,6 +28,12 @@ class DirectGetTest(FakeNodeTest):
         for key, value in ("k", b"v"), ("empty", b""), ("none", None):
             self.expect_direct(key, value)
 
+    def test_a_hook_sees_it(self) -> None:
+        calls: list[distrikv.CallInfo] = []
+        self.reader = self.client(self.fake, on_call=calls.append)
+        self.expect_direct("k", b"v")
+        self.assertEqual((calls[-1].operation, calls[-1].key, calls[-1].attempts, calls[-1].node), ("get", "k", 1, self.fake.endpoint))
+
     def test_malformed_and_late_replies_are_skipped_without_a_second_request(self) -> None:
         results = [[0, 1, 1, False, 5], [False, 1, 1, False, b"x"], [0, -1, 1, False, b"x"], [0, 1, 1, False, b"x", b""], [1, 5], []]
         for age, result in [(1, [0, 1, 1, False, b"late"]), *((0, one) for one in results)]:
