@@ -1,8 +1,25 @@
-// Where a client connects if its options do not say so.
+// What the client takes from its process, if it has one: Node's modules, and where to connect if its options do not say so.
+import type * as asyncHooks from "node:async_hooks";
+import type * as diagnosticsChannel from "node:diagnostics_channel";
 
-/** Browsers have none. */
+interface Modules {
+  "node:async_hooks": typeof asyncHooks;
+  "node:diagnostics_channel": typeof diagnosticsChannel;
+}
+
+const globals = globalThis as { process?: Partial<NodeJS.Process> };
+
+/** An import would break a bundle for browsers. A bundler's own `process` lacks the method, and in Next.js's edge runtime it throws. */
+export function builtinModule<Name extends keyof Modules>(name: Name): Modules[Name] | undefined {
+  try {
+    return globals.process?.getBuiltinModule?.(name);
+  } catch {
+    return undefined;
+  }
+}
+
 function variable(name: string): string | undefined {
-  return (globalThis as { process?: Partial<NodeJS.Process> }).process?.env?.[name];
+  return globals.process?.env?.[name];
 }
 
 export function defaultNodes(): string[] {

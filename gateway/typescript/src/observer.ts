@@ -3,6 +3,7 @@
 // An error's stack leads to the caller only through promises that have a single reaction, so other waiters need a promise of their own.
 import type { TracingChannel } from "node:diagnostics_channel";
 import type { Bytes } from "./bytes.js";
+import { builtinModule } from "./environment.js";
 import { DistriKVError, namedError } from "./errors.js";
 import { readReceipt } from "./jobs/layout.js";
 import type { Operation } from "./operations.js";
@@ -25,12 +26,6 @@ interface Options {
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** An import would break a bundle for browsers. A bundler's own `process` lacks the method. */
-function callChannel(): TracingChannel<CallInfo> | undefined {
-  const { process } = globalThis as { process?: Partial<NodeJS.Process> };
-  return process?.getBuiltinModule?.("node:diagnostics_channel").tracingChannel("distrikv:call");
-}
-
 const queueAt = (key: string): string => key.replace(/\{(.*?)\}\.queue\/.*/s, "$1");
 
 export function subjectOf(operation: Operation): Subject {
@@ -51,7 +46,7 @@ function logFailure(error: unknown): void {
 
 export class Observer {
   readonly #hook: Hook | undefined;
-  readonly #channel = callChannel();
+  readonly #channel: TracingChannel<CallInfo> | undefined = builtinModule("node:diagnostics_channel")?.tracingChannel("distrikv:call");
   readonly #secretPrefixes = new Set<string>();
 
   constructor(hook: Hook | undefined) {

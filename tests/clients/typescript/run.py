@@ -199,6 +199,11 @@ class Package(SystemTest):
             self.output("esbuild", "entry.js", "--bundle", "--outfile=bundle.cjs", "--format=cjs", *options.split())
             self.assertEqual(self.output("node", "bundle.cjs", cluster=self.shared), f"{transport}\n", options)
 
+    def test_it_works_where_the_methods_of_process_throw_as_in_the_edge_runtime_of_next_js(self) -> None:
+        stub = "globalThis.process = { env: process.env, getBuiltinModule() { throw new Error('not in the Edge Runtime'); } };"
+        self.output("esbuild", "entry.js", "--bundle", "--outfile=edge.cjs", "--format=cjs", "--platform=neutral", f"--banner:js={stub}")
+        self.assertEqual(self.output("node", "edge.cjs", cluster=self.shared), "fetch\n")
+
     def test_an_es_module_bundle_needs_only_ws_outside(self) -> None:
         self.output("esbuild", "entry.js", "--bundle", "--outfile=bundle.mjs", "--format=esm", "--platform=node", "--external:ws")
         self.assertEqual(self.output("node", "bundle.mjs", cluster=self.shared), "node:http\n")

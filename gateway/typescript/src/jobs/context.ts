@@ -1,7 +1,8 @@
 // Keeps a worker in the async context of work(), although the application's callbacks may call AsyncLocalStorage.enterWith().
+import { builtinModule } from "../environment.js";
 
-/** An import would break a bundle for browsers, which have no such context. */
-const AsyncResource = (globalThis as { process?: Partial<NodeJS.Process> }).process?.getBuiltinModule?.("node:async_hooks").AsyncResource;
+/** Browsers have no such context. */
+const AsyncResource = builtinModule("node:async_hooks")?.AsyncResource;
 
 /** Calls a function of the application in the present context, which that function cannot change for its caller. */
 export function isolated<Given extends unknown[], T>(callback: (...given: Given) => T, ...given: Given): T {
