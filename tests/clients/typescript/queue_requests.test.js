@@ -103,3 +103,13 @@ test("workers with the same nodes take at the same one, and at the primary if th
   for (const node of nodes) node.describe = (response) => response.end(JSON.stringify(topology));
   assert.deepEqual(await busyNodes([0, 1, 2]), [primary]);
 });
+
+test("a page gives a job back although CORS forbids the header for its error, as at a node of 0.9.0", async (t) => {
+  globalThis.location = new URL("https://app.example.org/");
+  t.after(() => delete globalThis.location);
+  const strict = (url, options) => (new Headers(options.headers).has("X-Job-Error") ? Promise.reject(new TypeError("CORS")) : fetch(url, options));
+  const queue = connect({ fetch: strict, timeoutMs: 10_000 }).queue(randomUUID());
+  await queue.add("job");
+  await (await queue.take()).giveBack(0, { error: "failed" });
+  assert.equal((await queue.status()).ready, 1);
+});

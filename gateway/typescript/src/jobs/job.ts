@@ -6,7 +6,8 @@ import { defineField } from "../entry.js";
 import { ConditionFailed, DistriKVError, JobLost } from "../errors.js";
 import type { HttpRequest, Nodes } from "../nodes.js";
 import { op, type Operation } from "../operations.js";
-import { checkedOptions } from "../options.js";
+import { checkedOptions, flattened } from "../options.js";
+import { pageUrl } from "../request_limit.js";
 import { durationText, LazyAbort, unlessAborted } from "../time.js";
 import type { CallName } from "../trace.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
@@ -174,9 +175,15 @@ export class Job extends StoredJob {
 
   /** @internal */
   async return(request: Return, options: CallOptions): Promise<void> {
+    const headers = { ...request.headers };
+    // The CORS rules of 0.9.0's nodes lack this header. To a page, their refusal looks like a dead node.
+    const onFailure: CallOptions["onFailure"] = (error) => {
+      if (pageUrl()) headers["X-Job-Error"] = undefined;
+      options.onFailure?.(error);
+    };
     await this.follow(this.#call("queue", options, (traced) => {
-      const call = new Call(this.#taker.nodes, "idempotent", traced);
-      return this.#ask(call, request).catch((error: unknown) => {
+      const call = new Call(this.#taker.nodes, "idempotent", { ...flattened(traced), onFailure });
+      return this.#ask(call, { ...request, headers }).catch((error: unknown) => {
         if (!(error instanceof JobLost && call.isInDoubt)) throw error; // otherwise an earlier attempt may have ended the receipt
       });
     }));
