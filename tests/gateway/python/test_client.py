@@ -991,6 +991,23 @@ class ClientTest(FakeNodeTest):
         self.assertEqual((client.get("k"), node.requests), (b"v", 2))
         self.assertEqual(client._cluster.network.askers, {})
 
+    def test_a_get_before_a_write_has_its_first_answer(self):
+        """A slow node answers two attempts at once. Only the first has read the key before the put."""
+        for attempts in 2, 3:
+            node, held = self.node(), []
+            client = self.client(node, timeout=60.0)
+            client.put("k", "old")
+            client._cluster.try_time = 0.1
+            node.script = lambda *request, node=node, held=held: held.extend(node.serve(*request)) or []
+            pending = client.submit([distrikv.get("k"), distrikv.put("k", "new")])
+            while len(pending._call.overdue) < attempts - 1 or not pending._call.flights:
+                client._network.run(pending._call.retry())
+                time.sleep(0.01)
+            node.script = lambda *request, node=node, held=held: held[:2] + node.serve(*request)
+            client._cluster.try_time = 60
+            client.get("other")  # receives both replies
+            self.assertEqual(pending.result()[0].value, b"old")
+
     def test_a_late_page_counts(self):
         node, held = self.node(), []
         client = self.client(node, timeout=4.0)
