@@ -237,7 +237,9 @@ class Sessions(Case):
             for store in SessionStore, OwnKeys, DjangoStore:
                 for call in store().exists, store().delete, lambda key: store(key).save(must_create=True):
                     self.assertRaisesRegex(distrikv.Unavailable, r'^\w+ "django/:\(hidden\)": ', call, self.key)
-        self.assertEqual([(call.key, call.error.key) for call in calls], [("django/:(hidden)",) * 2] * 9)
+            for call in caches["default"].get_many, caches["default"].set_many, caches["default"].delete_many:
+                self.assertRaisesRegex(distrikv.DistriKVError, r'^\w+ "django/:\(hidden\)": ', call, {self.session.cache_key: 1})
+        self.assertEqual([(call.key, call.error.key) for call in calls], [("django/:(hidden)",) * 2] * 12)
         self.assertNotIn(self.key, repr(calls))
 
     def test_both_engines_share_sessions(self) -> None:
