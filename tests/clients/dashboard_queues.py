@@ -198,7 +198,7 @@ class DashboardQueues(DashboardCase):
         self.page.see_exactly(["fleet/250"], "tbody tr:first-child [data-label=Queue]")
 
     def test_a_command_for_all_dead_jobs_changes_only_those_that_it_counted(self) -> None:
-        for verb, done in ("Drop", "Dropped"), ("Revive", "Revived"):
+        for verb, ready in ("Drop", 0), ("Revive", 2):
             queue = f"counted/{verb}"
             add_jobs(self.cluster, queue, 6)
             for _ in range(2):
@@ -210,8 +210,8 @@ class DashboardQueues(DashboardCase):
             for _ in range(4):
                 fail_next_job(self.cluster, queue, "late")
             self.page.confirm(verb)
-            self.page.see(f"{done} 2 jobs.", "#toasts")
             self.column("Error", ["late"] * 4)
+            self.assertEqual(self.counts(queue)["ready"], ready)
 
     def test_the_newest_of_500_dead_jobs_is_first_and_its_traceback_stays_open(self) -> None:
         queue = "long/" + "w" * 55
