@@ -55,6 +55,7 @@ class Calls(StreamTest):
         self.check_batches(stream, keys)
         topology = cluster.http("a", "GET", "/v1/topology").json()
         self.assertIs(topology["stream"], True)
+        self.assertEqual(next(iter(topology)), "version", "scripts/run-multi reads the first field")
         self.succeeds(cluster.cli("quota", "set", "full/", "1GiB"))
         eventually(lambda: stream.call([GET, b"k"]) and stream.topology_version > topology["version"], "replies have the new version")
 

@@ -174,8 +174,11 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   const auto decoded = decode_topology(encoded->encoded, encoded->site);
   if (!decoded)
     return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});
-  // This field describes the node that answers, so the command line's topology lacks it.
-  return json_answer(topology_json(*decoded).insert(1, R"("stream":true,)"));
+  // This field describes the node that answers, so the command line's topology lacks it. It comes last,
+  // because the scripts read the version from the start of the line.
+  std::string json = topology_json(*decoded);
+  json.insert(json.rfind('}'), R"(,"stream":true)");
+  return json_answer(std::move(json));
 }
 
 }  // namespace dkv::http
