@@ -76,6 +76,7 @@ class SecurityTest(SystemTest):
             body = json.dumps({"atomic": atomic, "operations": operations}).encode()
             refused = cluster.http("a", "POST", "/v1/batch", body, credentials=shop)
             self.assertEqual((refused.status, refused.json()["error"]["operation"]), (403, operations.index(forbidden)))
+        self.assertIn("operation 1: ", cluster.cli("batch", text=json.dumps({"operations": [allowed, forbidden]}), credentials=shop).stderr)
         self.assertEqual(self.status_for(cluster, "a", shop), 404)
 
     def test_an_idempotency_key_belongs_to_its_user_on_every_path(self):

@@ -26,10 +26,11 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
   CallOptions call(batch.read);
   call.ack = batch.ack;
   call.most_value_bytes = 0;
-  for (const OperationResult& result : client.execute(probes, call)) {
-    if (result.code == Errc::forbidden) return Error{result.code, result.message + "; nothing was written"};
-  }
-  return {};
+  const auto results = client.execute(probes, call);
+  const auto found = std::ranges::find(results, Errc::forbidden, &OperationResult::code);
+  if (found == results.end()) return {};
+  return Error{found->code, "operation " + std::to_string(found - results.begin()) + ": " + found->message +
+                                "; nothing was written"};
 }
 
 std::vector<OperationResult> execute_batch(Client& client, const rpc::Request& batch, CallOptions call) {
