@@ -229,7 +229,7 @@ func (j *Job) replyReader() func(*reply) error {
 }
 
 func (j *Job) lossError() *Error {
-	err := newError(ErrConditionFailed, "the job's receipt has ended: another worker has taken it, or it was finished or given back")
+	err := newError(ErrConditionFailed, "the job's receipt has ended: another worker has taken it, or it was finished, cancelled or given back")
 	err.lostJob = j
 	return err
 }

@@ -209,7 +209,7 @@ const OperationResult* failure_in(std::span<const OperationResult> results) {
 
 Error receipt_has_ended() {
   return {Errc::condition_failed,
-          "the receipt has ended: the job was finished, given back, set aside or taken again"};
+          "the receipt has ended: the job was finished, cancelled, given back, set aside or taken again"};
 }
 
 Error queue_error(const OperationResult& failure) { return {failure.code, failure.message}; }
