@@ -40,6 +40,7 @@ type call struct {
 	withdraw  context.CancelFunc
 	attempts  int
 	lastNode  *node
+	lastToken string // from a credentials file
 	pauses    backoff
 	restarts  int
 	resends   int  // of attempts that a stream has returned
@@ -350,6 +351,9 @@ func (c *call) isOnlySlow(a *attempt) bool {
 func (c *call) startAttempt(ctx context.Context) {
 	now := time.Now()
 	n, token := c.client.nodes.next(now, c.lastNode, c.preferred)
+	if c.client.credentials != nil && token != "" {
+		token = c.chooseToken(token)
+	}
 	c.lastNode = n
 	c.attempts++
 	c.record.noteAttempt(n)

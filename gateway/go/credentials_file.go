@@ -81,6 +81,15 @@ func (f *credentialsFile) explain(refusal error, n *node) error {
 	return err
 }
 
+// chooseToken returns the file's present token, unless an earlier attempt may have written. Idempotency keys belong to a
+// user, and a new token may be another's.
+func (c *call) chooseToken(present string) string {
+	if mayHaveWritten := c.effect != harmless && (c.inDoubt || len(c.open) > 0); !mayHaveWritten || c.lastToken == "" {
+		c.lastToken = present
+	}
+	return c.lastToken
+}
+
 // retryLogin repeats a refused call for a while: the file may be replaced a moment after its token, and a node may not
 // know a new user yet. It returns the last of the calls, which has the doubts of all.
 func (c *Client) retryLogin(ctx context.Context, one *call, refusal error, read func(*reply) error) (*call, error) {
@@ -94,7 +103,7 @@ func (c *Client) retryLogin(ctx context.Context, one *call, refusal error, read 
 		}
 		_ = c.credentials.reload() // explain reports it
 		next := c.newCall(&one.request)
-		next.inDoubt, next.lastNode = one.inDoubt, one.lastNode
+		next.inDoubt, next.lastNode, next.lastToken = one.inDoubt, one.lastNode, one.lastToken
 		one, err = next, next.runInTurn(ctx, read, next.bytes())
 	}
 	return one, err

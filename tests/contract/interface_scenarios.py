@@ -12,7 +12,7 @@ from typing import Any
 
 from application import Call
 from call_record import CallRecord
-from interface_test import PATIENT_MS, PYTHON, READ_CREDENTIALS, TYPESCRIPT, InterfaceTest, token_in
+from interface_test import GRANTS, PATIENT_MS, PYTHON, READ_CREDENTIALS, TYPESCRIPT, InterfaceTest, token_in
 from nodes import eventually, freeze
 from queue_fault_test import QUEUE, THREE_COPIES, WAITING_METRIC
 from relay import Loss
@@ -337,6 +337,25 @@ class Connecting(InterfaceTest):
         calls.append(self.first_use(nodes=self.addresses(), credentials=old, hook="record"))
         self.failure(calls[-1], "unauthenticated")
         self.assert_hidden(calls, token_in(old), token_in(self.credentials))
+
+    def test_a_write_in_doubt_is_not_repeated_as_another_user(self) -> None:
+        self.only(*READ_CREDENTIALS)
+        self.start_secure_node(relayed=True)
+        self.add_user("successor", *GRANTS)
+        self.start_client()
+        relay, key = self.relays["a"], f"{self.prefix}count"
+        for _ in range(CALLERS):  # the next write needs no new connection
+            self.call("increment", f"{self.prefix}first").result()
+        relay.inspect = lambda _: Loss.REPLY
+        call = self.program.start("increment", key)
+        self.rounds(CALLERS, until=lambda: self.value(key) == "1")
+        self.credentials.write_bytes((self.nodes.folder / "successor.json").read_bytes())
+        self.assertEqual(self.ask("DELETE", "/v1/users/shop").status, 200)  # the command line would use the relay
+        relay.inspect = lambda _: None
+        if not call.succeeds():
+            self.failure(call, "unknownoutcome")
+        self.assertNotEqual(self.value(key), "2", "the write has run twice")
+        self.assert_works()
 
     def test_a_rotated_ca_needs_no_restart(self) -> None:
         self.only(*READ_CREDENTIALS)

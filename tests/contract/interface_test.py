@@ -72,9 +72,9 @@ class InterfaceTest(WorkerTest, ScenarioTest):
             if not self.credentials.exists():
                 self.add_user("shop", *GRANTS)
 
-    def start_secure_node(self) -> None:
+    def start_secure_node(self, relayed: bool = False) -> None:
         self.secure = True
-        self.start_node()
+        self.start_node(relayed)
         self.add_user("shop", *GRANTS)
 
     @property

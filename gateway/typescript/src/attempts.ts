@@ -25,6 +25,8 @@ export class Attempts {
   unasked: string | undefined;
   /** Of the latest attempt. */
   route: Route | undefined;
+  /** For all further attempts, whatever the credentials file holds. */
+  keptToken: string | undefined;
   /** How the next attempt may travel. "stream": the call has a turn only for that. */
   way: "stream" | "either" | "plain" = "either";
   /** The nodes that have left an attempt unanswered. */

@@ -205,6 +205,8 @@ export class Call {
         if (!(error instanceof DistriKVError)) throw error;
         this.options.onFailure?.(withoutEffect(error));
         this.isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
+        // Idempotency keys belong to a user, and the file's next token may be another's.
+        if (this.isInDoubt && this.effect !== "harmless" && this.nodes.login) this.#open.keptToken ??= this.#open.route?.token;
         const mayRetry = isTransient(error) || this.#logsInAgain(error);
         if (mayRetry && node) this.options.trace?.noteFailure(node, error);
         if (!mayRetry || retryMs === 0 || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);

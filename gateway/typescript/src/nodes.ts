@@ -224,7 +224,7 @@ export class Nodes {
   #hasAnswer = false;
   #hasWarned = false;
   /** Of a client with streams whose callers all have the same route. */
-  readonly #onlyRoute: Route | undefined;
+  #onlyRoute: Route | undefined;
   /** The last list of nodes, as given and as checked. */
   #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
@@ -251,7 +251,7 @@ export class Nodes {
     [this.turns, this.streamTurns] = [turnsOf(1), turnsOf(STREAM_CALLS_PER_TURN)];
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
-    if (this.hasOneRoute && this.#dispatch.streams) this.#onlyRoute = { urls: this.#urls(), get token() { return login?.token ?? token as string; } };
+    if (this.hasOneRoute && this.#dispatch.streams) this.#onlyRoute = { urls: this.#urls(), token: token as string | undefined };
   }
 
   get expectsStream(): boolean {
@@ -264,6 +264,7 @@ export class Nodes {
 
   /** Sends the batch if nothing stands in its way: its node is sound, the stream to that is ready, and a turn is free. */
   headStart(batch: Batch, timeoutMs: number): HeadStart | undefined {
+    if (this.#onlyRoute && this.login && this.#onlyRoute.token !== this.login.token) this.#onlyRoute = { ...this.#onlyRoute, token: this.login.token };
     const route = this.#onlyRoute;
     // With a short timeout, a Call would take over too late for its first retry.
     if (!route || !this.expectsStream || timeoutMs < 8 * STALL_MS) return undefined;
@@ -318,7 +319,8 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, leftMs: number,
     signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
-    const { urls, token } = (attempts.route = await this.#route(signal));
+    const { urls } = (attempts.route = await this.#route(signal));
+    const token = attempts.keptToken ?? attempts.route.token;
     const node = this.#rotation.choose(urls, attempts, attempts.unasked === undefined ? this.#preferred(urls, request) : [attempts.unasked]);
     if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
     attempts.node = undefined;
