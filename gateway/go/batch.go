@@ -113,7 +113,7 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 	}
 	var err error
 	if r.lane, r.key = c.shards.laneOf(ops...); r.lane.isWrite {
-		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && contains(ops, getOp)))
+		err = r.markWrite(o.idempotencyKey, exactlyOnce && canBeResent(ops, isAtomic))
 	}
 	if isAtomic && r.lane.shards[1] != 0 {
 		r.preferred = c.primaryOf(c.shards.homeOf(ops))
@@ -223,6 +223,22 @@ func (c *Client) batch(ctx context.Context, ops []Op, o *options) []Result {
 		return c.batchWithJobs(ctx, ops, o)
 	}
 	return c.sendBatch(ctx, ops, o, c.writesOnce(o))
+}
+
+// canBeResent is false if a repeated get would see the batch's later writes. The node keeps no result of a get.
+func canBeResent(ops []Op, isAtomic bool) bool {
+	if hasGets := contains(ops, getOp); !hasGets || isAtomic {
+		return !hasGets
+	}
+	isRead := map[string]bool{}
+	for i := range ops {
+		if ops[i].typ == getOp {
+			isRead[ops[i].key] = true
+		} else if ops[i].typ.isWrite && isRead[ops[i].key] {
+			return false
+		}
+	}
+	return true
 }
 
 // sendBatch resends all operations if one needs it, because the idempotency key identifies each by its position.

@@ -222,6 +222,22 @@ class Faults(HookTest):
         relay.reply_delay_s = lambda _: 0.2
         self.assertGreater(self.record_of(self.call("get", self.key)).duration_ms, 100, "the duration has another unit")
 
+    def test_a_batch_is_not_resent_if_its_get_would_see_its_write(self) -> None:
+        self.start_node(relayed=True)
+        self.start_client()
+        seen: list[bytes] = []
+
+        def lose_the_first_reply(message: bytes) -> Loss | None:
+            seen.extend([message] if b"shop/lost/" in message else [])
+            return Loss.REPLY if seen == [message] else None
+
+        self.relays["a"].inspect = lose_the_first_reply
+        for read, sends in ("shop/lost/a", 1), ("shop/lost/other", 2):
+            self.call("get", self.key).result()
+            seen.clear()
+            self.call("batch", data=batch((read, "?"), ("shop/lost/a", VALUE)))
+            self.assertEqual(sum(VALUE.encode() in message for message in seen), sends, read)
+
     def test_the_error_of_a_finish_holds_no_receipt(self) -> None:
         self.start_node()
         self.start_client(hook="record", timeout_ms=4 * IMPATIENT_MS)

@@ -20,11 +20,23 @@ export type Outcomes<T extends readonly Operation[]> = { -readonly [I in keyof T
 /** A larger value is sent as the body of a PUT. In JSON, the largest ones would exceed the limit of a request. */
 const LARGE_VALUE = 1 << 20;
 
+/** The node keeps no result of a get, so a repeated one must not see the batch's later writes. */
+function canBeResent(operations: readonly Operation[], atomic: boolean): boolean {
+  if (operations.every(({ fields }) => fields.op !== "get")) return true;
+  if (atomic) return false;
+  const read = new Set<string>();
+  for (const operation of operations) {
+    const key = toBinary(operation.fields.key ?? "");
+    if (operation.fields.op === "get") read.add(key);
+    else if (isWrite(operation) && read.has(key)) return false;
+  }
+  return true;
+}
+
 function idempotencyKeyOf(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): string | undefined {
   const given = options.idempotencyKey ?? undefined;
   if (given !== undefined && /[^ -~]/.test(given)) throw new TypeError("idempotencyKey must be printable ASCII");
-  const isPossible = !atomic || operations.every(({ fields }) => fields.op !== "get");
-  return given ?? (nodes.exactlyOnce && isPossible ? randomKey() : undefined);
+  return given ?? (nodes.exactlyOnce && canBeResent(operations, atomic) ? randomKey() : undefined);
 }
 
 export function batchOf(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: BatchOptions): Batch {

@@ -113,7 +113,9 @@ func operationsOf(data string) (ops []distrikv.Op) {
 	var given [][]string
 	check(json.Unmarshal([]byte(data), &given))
 	for _, one := range given {
-		if len(one) > 1 {
+		if len(one) > 1 && one[1] == "?" {
+			ops = append(ops, distrikv.OpGet(one[0]))
+		} else if len(one) > 1 {
 			ops = append(ops, distrikv.OpPut(one[0], []byte(one[1])))
 		} else {
 			ops = append(ops, distrikv.OpIncrement(one[0], 1))

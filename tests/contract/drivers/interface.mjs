@@ -51,7 +51,7 @@ function transactCarelessly(client, stock, order, pauses) {
 
 /** Adds the verbs, and returns observe(). */
 export function extend(kv, clients, verbs) {
-  const operationsOf = (data) => JSON.parse(data).map(([key, value]) => (value ? kv.op.put(key, value) : kv.op.increment(key, 1)));
+  const operationsOf = (data) => JSON.parse(data).map(([key, value]) => (value === "?" ? kv.op.get(key) : value ? kv.op.put(key, value) : kv.op.increment(key, 1)));
   const hooks = {
     record: (info) => record(info),
     throw() { throw new Error("the hook is broken"); },

@@ -62,7 +62,8 @@ def without_loop(work: Awaitable[Any]) -> Any:
 
 
 def operations_of(data: str) -> list[Any]:
-    return [distrikv.put(key, *value) if value else distrikv.increment(key) for key, *value in json.loads(data)]
+    """A key alone is incremented, and one with the value "?" is read."""
+    return [distrikv.get(key) if value == ["?"] else distrikv.put(key, *value) if value else distrikv.increment(key) for key, *value in json.loads(data)]
 
 
 async def scan(client: Any, prefix: str, _: str) -> bytes:

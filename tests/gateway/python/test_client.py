@@ -999,7 +999,7 @@ class ClientTest(FakeNodeTest):
             client.put("k", "old")
             client._cluster.try_time = 0.1
             node.script = lambda *request, node=node, held=held: held.extend(node.serve(*request)) or []
-            pending = client.submit([distrikv.get("k"), distrikv.put("k", "new")])
+            pending = client.submit([distrikv.get("k"), distrikv.put("k", "new")], once=f"fixed-order:{attempts}")
             while len(pending._call.overdue) < attempts - 1 or not pending._call.flights:
                 client._network.run(pending._call.retry())
                 time.sleep(0.01)
