@@ -113,3 +113,10 @@ test("a page gives a job back although CORS forbids the header for its error, as
   await (await queue.take()).giveBack(0, { error: "failed" });
   assert.equal((await queue.status()).ready, 1);
 });
+
+test("a job that waits for another try has its error's cause", async () => {
+  const queue = client.queue(randomUUID());
+  const id = await queue.add("job");
+  await (await queue.take()).giveBack(60_000, { error: new TypeError("\nfetch failed", { cause: new Error("refused") }) });
+  assert.equal((await queue.find(id)).error, "TypeError: fetch failed Caused by: Error: refused");
+});

@@ -17,14 +17,29 @@ function summaryOf(thrown: unknown): string {
   }
 }
 
-/** The type and the message of the error and of its causes, and then its stack. It is valid UTF-8, cut at a character. */
-export function errorText(thrown: unknown, mostBytes = MOST_BYTES): PlainBytes {
+function withCauses(thrown: unknown): string {
   let text = summaryOf(thrown);
   for (let error = thrown, count = 0; isError(error) && error.cause !== undefined && count < MOST_CAUSES; count++) {
     text += `\nCaused by: ${summaryOf((error = error.cause))}`;
   }
-  // In V8, the stack repeats the message.
-  if (isError(thrown) && typeof thrown.stack === "string") text += `\n${thrown.stack.slice(thrown.stack.indexOf("\n    at ") + 1)}`;
+  return text;
+}
+
+/** Valid UTF-8, cut at a character. */
+function cut(text: string, mostBytes: number): PlainBytes {
   const bytes = new Uint8Array(mostBytes);
   return bytes.slice(0, new TextEncoder().encodeInto(text, bytes).written);
+}
+
+/** The type and the message of the error and of its causes, on one line, because a job that waits keeps no more. */
+export function errorLine(thrown: unknown, mostBytes: number): PlainBytes {
+  return cut(withCauses(thrown).slice(0, mostBytes).replace(/\s+/g, " "), mostBytes);
+}
+
+/** The same on several lines, and then its stack. */
+export function errorText(thrown: unknown): PlainBytes {
+  let text = withCauses(thrown);
+  // In V8, the stack repeats the message.
+  if (isError(thrown) && typeof thrown.stack === "string") text += `\n${thrown.stack.slice(thrown.stack.indexOf("\n    at ") + 1)}`;
+  return cut(text, MOST_BYTES);
 }

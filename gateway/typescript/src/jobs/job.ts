@@ -11,7 +11,7 @@ import { pageUrl } from "../request_limit.js";
 import { durationText, LazyAbort, unlessAborted } from "../time.js";
 import type { CallName } from "../trace.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
-import { errorText } from "./error_text.js";
+import { errorLine, errorText } from "./error_text.js";
 import { checkedDelay, checkedHold, MOST_ERROR_HEADER_BYTES } from "./layout.js";
 import { askQueueRoute } from "./routes.js";
 
@@ -65,7 +65,7 @@ export type Return = Pick<HttpRequest, "query" | "headers" | "body">;
 
 export const givingBack = (delayMs: number, error: unknown): Return => ({
   query: { delay: durationText(checkedDelay(delayMs)) },
-  headers: { "X-Job-Error": error === undefined ? undefined : percentEncoded(errorText(error, MOST_ERROR_HEADER_BYTES)) },
+  headers: { "X-Job-Error": error === undefined ? undefined : percentEncoded(errorLine(error, MOST_ERROR_HEADER_BYTES)) },
 });
 export const snoozing = (delayMs: number): Return => ({ query: { snooze: durationText(checkedDelay(delayMs)) } });
 export const settingAside = (error: unknown): Return => ({ query: { dead: true }, body: errorText(error) });
