@@ -155,7 +155,7 @@ const BAD_CERTIFICATE = /CERT|UNABLE_TO_VERIFY/;
 function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
-  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || /client error \(Connect\)|before secure TLS connection/.test(why) ||
     [/ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT/, BAD_CERTIFICATE].some((codes) => codes.test(cause?.code ?? code ?? ""));
   const advice = isOfCheck && !wasNotSent && explained(why) === why ? CHECK_ADVICE : "";
   return new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}${advice}`, { cause: error });
@@ -342,7 +342,7 @@ export class Nodes {
     if (!login || token === undefined || node.startsWith("https:")) return token;
     if (login.allowsOpen) return undefined;
     if (mayGetToken(node)) return token;
-    throw login.refusal(`${node} is not secured; connect without credentials, or set allow_open in ${login.path}`);
+    throw login.refusal(`a token needs an https URL, not ${node}; if that node is not secured, connect without credentials, or set allow_open in ${login.path}`);
   }
 
   /** Asks the node last, until it answers a probe. */
