@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["gate"]' || '["core", "1", "2", "3", "4", "5", "6", "7"]') }}
+        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["gate"]' || '["core", "1", "2", "3", "4", "5", "6", "7", "8"]') }}
     steps:
       - name: Install git
         run: |
