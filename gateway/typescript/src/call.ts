@@ -183,7 +183,8 @@ export class Call {
     const hasTime = (): boolean => leftMs() >= timeoutMs / 10 && began.elapsedMs < retryMs;
     const backoff = new Backoff();
     // A silent node must not use up the timeout, yet a slow node must get a longer attempt.
-    let patienceMs = this.effect === "unsafe" || request.isSearch ? timeoutMs : Math.min(timeoutMs / 4, waitMs > 0 ? FIRST_WAIT_PATIENCE_MS : Infinity);
+    let patienceMs = this.effect === "unsafe" || request.isSearch ? timeoutMs
+      : Math.min(timeoutMs / 4, waitMs > 0 ? FIRST_WAIT_PATIENCE_MS : Infinity);
     for (let attempt = began; ; attempt = new Stopwatch()) {
       try {
         const reply = await this.#send(request, patienceMs, leftMs(), this.wait ? began.elapsedMs : 0);

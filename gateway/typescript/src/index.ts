@@ -5,9 +5,9 @@ export type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.j
 export { Client } from "./client.js";
 export { Entry, Group, type Listing } from "./entry.js";
 export {
-  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, HandlerStuck, InternalError, InvalidJson, IoError, JobHeld, JobLost,
-  LeaseEnded, LockLost, LockTimeout, NotACounter, Overloaded, PermanentError, Reused, TimeLimitExceeded, TooLarge, Unauthenticated, Unavailable,
-  UnknownOutcome,
+  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, HandlerStuck, InternalError, InvalidJson, IoError,
+  JobHeld, JobLost, LeaseEnded, LockLost, LockTimeout, NotACounter, Overloaded, PermanentError, Reused, TimeLimitExceeded, TooLarge,
+  Unauthenticated, Unavailable, UnknownOutcome,
 } from "./errors.js";
 export type { Job, StoredJob } from "./jobs/job.js";
 export type { TakeOptions, WorkOptions } from "./jobs/job_options.js";

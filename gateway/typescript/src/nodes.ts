@@ -155,7 +155,8 @@ const BAD_CERTIFICATE = /CERT|UNABLE_TO_VERIFY/;
 function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
-  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || /client error \(Connect\)|before secure TLS connection/.test(why) ||
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") ||
+    /client error \(Connect\)|before secure TLS connection/.test(why) ||
     [/ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT/, BAD_CERTIFICATE].some((codes) => codes.test(cause?.code ?? code ?? ""));
   const advice = isOfCheck && !wasNotSent && explained(why) === why ? CHECK_ADVICE : "";
   return new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}${advice}`, { cause: error });
@@ -264,7 +265,8 @@ export class Nodes {
 
   /** Sends the batch if nothing stands in its way: its node is sound, the stream to that is ready, and a turn is free. */
   headStart(batch: Batch, timeoutMs: number): HeadStart | undefined {
-    if (this.#onlyRoute && this.login && this.#onlyRoute.token !== this.login.token) this.#onlyRoute = { ...this.#onlyRoute, token: this.login.token };
+    const { login } = this;
+    if (this.#onlyRoute && login && this.#onlyRoute.token !== login.token) this.#onlyRoute = { ...this.#onlyRoute, token: login.token };
     const route = this.#onlyRoute;
     // With a short timeout, a Call would take over too late for its first retry.
     if (!route || !this.expectsStream || timeoutMs < 8 * STALL_MS) return undefined;
@@ -342,7 +344,8 @@ export class Nodes {
     if (!login || token === undefined || node.startsWith("https:")) return token;
     if (login.allowsOpen) return undefined;
     if (mayGetToken(node)) return token;
-    throw login.refusal(`a token needs an https URL, not ${node}; if that node is not secured, connect without credentials, or set allow_open in ${login.path}`);
+    throw login.refusal(`a token needs an https URL, not ${node}; if that node is not secured, ` +
+      `connect without credentials, or set allow_open in ${login.path}`);
   }
 
   /** Asks the node last, until it answers a probe. */

@@ -8,7 +8,8 @@ import { ifMissing, isWrite, op, type Operation } from "../operations.js";
 import { randomKey } from "../random.js";
 import { idIn, isJobKey, NAME_RECORD_TTL_MS, nameRecordKey, newJobKey } from "./layout.js";
 
-export const jobLost = (): JobLost => new JobLost("the job's receipt has ended: another worker has taken the job, or it was finished, cancelled or given back");
+export const jobLost = (): JobLost =>
+  new JobLost("the job's receipt has ended: another worker has taken the job, or it was finished, cancelled or given back");
 
 /** The put of an add. `key` is below the queue's base. Default: a new one. */
 export function jobPut({ fields, adds }: Operation, key = newJobKey(adds?.delayMs ?? 0)): Operation<string> {
