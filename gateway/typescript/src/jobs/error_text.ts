@@ -17,12 +17,13 @@ function summaryOf(thrown: unknown): string {
   }
 }
 
-function withCauses(thrown: unknown): string {
-  let text = summaryOf(thrown);
-  for (let error = thrown, count = 0; isError(error) && error.cause !== undefined && count < MOST_CAUSES; count++) {
-    text += `\nCaused by: ${summaryOf((error = error.cause))}`;
+/** Of the error and of its causes. */
+function summariesOf(thrown: unknown): string[] {
+  const summaries = [summaryOf(thrown)];
+  for (let error = thrown; isError(error) && error.cause !== undefined && summaries.length <= MOST_CAUSES;) {
+    summaries.push(summaryOf((error = error.cause)));
   }
-  return text;
+  return summaries;
 }
 
 /** Valid UTF-8, cut at a character. */
@@ -31,14 +32,15 @@ function cut(text: string, mostBytes: number): PlainBytes {
   return bytes.slice(0, new TextEncoder().encodeInto(text, bytes).written);
 }
 
-/** The type and the message of the error and of its causes, on one line, because a job that waits keeps no more. */
+/** The first lines of the error and of its causes, as one line, because a job that waits keeps no more. */
 export function errorLine(thrown: unknown, mostBytes: number): PlainBytes {
-  return cut(withCauses(thrown).slice(0, mostBytes).replace(/\s+/g, " "), mostBytes);
+  const lines = summariesOf(thrown).map((summary) => summary.replace(/^(?<type>\w+: )?\s+/, "$<type>").split("\n", 1)[0]);
+  return cut(lines.join(" Caused by: "), mostBytes);
 }
 
-/** The same on several lines, and then its stack. */
+/** The type and the message of the error and of its causes, and then its stack. */
 export function errorText(thrown: unknown): PlainBytes {
-  let text = withCauses(thrown);
+  let text = summariesOf(thrown).join("\nCaused by: ");
   // In V8, the stack repeats the message.
   if (isError(thrown) && typeof thrown.stack === "string") text += `\n${thrown.stack.slice(thrown.stack.indexOf("\n    at ") + 1)}`;
   return cut(text, MOST_BYTES);
