@@ -53,8 +53,12 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
     if (path == "/v1/usage") return {on_keys(false, path + "?prefix=app/")};
-    if (path == "/v1/queues/" || path == "/v1/take/" || path == "/v1/dead/" || path == "/v1/jobs/" ||
-        path == "/v1/paused/")
+    if (path == "/v1/jobs/") {
+      const std::string by_id = path + "app/mail?id=5f0c6e2a9b1d4c7e8a3f2b10";
+      if (method != "GET" && method != "HEAD") return {on_keys(true, by_id)};
+      return {on_keys(false, path + "app/mail"), on_keys(false, by_id)};
+    }
+    if (path == "/v1/queues/" || path == "/v1/take/" || path == "/v1/dead/" || path == "/v1/paused/")
       return {on_keys(method != "GET" && method != "HEAD", path + "app/mail")};
     if (path == "/v1/receipts/") {
       const std::string receipt =
