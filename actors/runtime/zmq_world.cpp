@@ -35,6 +35,13 @@ std::shared_ptr<std::latch> make_latch(std::size_t count) {
   return std::make_shared<std::latch>(static_cast<std::ptrdiff_t>(count));
 }
 
+/// wait() may load the counter inside libstdc++, where ThreadSanitizer cannot see it. It sees try_wait().
+void await_latch(const std::latch& latch) {
+  do {
+    latch.wait();
+  } while (!latch.try_wait());
+}
+
 }  // namespace
 
 class ZmqWorld::Impl {
@@ -169,7 +176,7 @@ void ZmqWorld::Impl::run(std::size_t first) {
   const auto started = make_latch(homes_.size() - first);
   for (std::size_t i = first; i < homes_.size(); ++i)
     homes_[i].thread = std::thread([this, started, &actors = *homes_[i].actors] { live(actors, *started); });
-  started->wait();
+  await_latch(*started);
 }
 
 void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
@@ -186,7 +193,10 @@ void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
     std::fprintf(stderr, "%s\n", text.c_str());
     std::abort();
   }
-  if (std::ranges::find(request_threads_, &thread) != request_threads_.end()) requests_ended_.arrive_and_wait();
+  if (std::ranges::find(request_threads_, &thread) != request_threads_.end()) {
+    requests_ended_.count_down();
+    await_latch(requests_ended_);
+  }
   thread.finish();
 }
 
@@ -200,7 +210,7 @@ void ZmqWorld::Impl::order_all(std::span<Home> homes,
       done->count_down();
     });
   }
-  done->wait();
+  await_latch(*done);
 }
 
 void ZmqWorld::Impl::retire(const std::vector<Address>& leaving) {
@@ -262,7 +272,7 @@ void ZmqWorld::Impl::stop() {
   // The request threads first: the replies that they still owe need the others.
   const auto others = homes_.begin() + std::ssize(request_threads_);
   std::for_each(homes_.begin(), others, end);
-  requests_ended_.wait();
+  await_latch(requests_ended_);
   // Nothing more is appended, so the logs can be sealed.
   for (const auto& [address, home] : *residents_) {
     if (address.role == Role::log && home != nullptr) home->inbox().post({address, address, Stopping{}});
