@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/restore_marker_key.hpp"
+#include "messages/admin/restore_marker_key.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "messages/content_type.hpp"
-#include "messages/duration_text.hpp"
+#include "messages/text/duration_text.hpp"
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
 

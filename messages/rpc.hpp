@@ -312,7 +312,7 @@ enum class SlowDetail : std::uint8_t { copies, requests, keys, probe };
 inline constexpr std::size_t kProbeBytes = 9000;
 
 struct SlowReply {
-  std::string report;  // decode with messages/slow.hpp
+  std::string report;  // decode with messages/admin/slow.hpp
   /// Not on the wire: the router says what the caller gets, and the port fills in the report.
   SlowDetail detail = SlowDetail::copies;
   bool operator==(const SlowReply&) const = default;
@@ -322,7 +322,7 @@ struct SlowReply {
 enum class TopDetail : std::uint8_t { resources, samples, keys };
 
 struct TopReply {
-  std::string report;  // decode with messages/top.hpp
+  std::string report;  // decode with messages/admin/top.hpp
   /// Not on the wire: the router says what the caller gets, and the port fills in the report.
   TopDetail detail = TopDetail::resources;
   bool operator==(const TopReply&) const = default;

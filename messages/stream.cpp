@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "messages/codec/pack_request.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv::stream {
 

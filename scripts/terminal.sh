@@ -77,7 +77,7 @@ script() { display_path "$here/$1"; }
 # required_value OPTION ARGUMENTS-LEFT: an option that takes a value must have one.
 required_value() { (($2 >= 2)) || usage_error "$1 needs a value."; }
 
-# seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of messages/duration_text.hpp.
+# seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of messages/text/duration_text.hpp.
 seconds_of() {
   LC_ALL=C awk 'BEGIN {
     split("second 1 minute 60 hour 3600 hr 3600 day 86400 week 604800", units)

@@ -12,7 +12,7 @@
 #include <toml++/toml.h>
 #include <tuple>
 
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"

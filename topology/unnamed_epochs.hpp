@@ -7,7 +7,7 @@
 
 #include <optional>
 
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 #include "topology/era.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"

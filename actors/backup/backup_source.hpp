@@ -17,7 +17,7 @@
 #include "actors/execution/primary_state.hpp"
 #include "actors/outbox.hpp"
 #include "actors/reply.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 namespace dkv {
 

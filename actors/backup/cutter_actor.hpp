@@ -8,7 +8,7 @@
 
 #include "actors/backup/cut_rules.hpp"
 #include "actors/runtime/actor.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 namespace dkv {
 

@@ -13,7 +13,7 @@
 #include "actors/reply.hpp"
 #include "actors/store/scan_page.hpp"
 #include "messages/limits.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/members.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "actors/execution/idempotent_write.hpp"
 #include "actors/execution/operations.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "messages/list_text.hpp"
-#include "messages/lost_keepers.hpp"
+#include "messages/admin/lost_keepers.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/change.hpp"
 #include "topology/clock_version.hpp"
 #include "topology/history.hpp"

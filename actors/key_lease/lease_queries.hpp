@@ -1,4 +1,5 @@
-// Answers an admin's queries about leases (messages/lease_admin.hpp) from the LeaseIndex, without the disk.
+// Answers an admin's queries about leases (messages/admin/lease_admin.hpp) from the LeaseIndex, without the
+// disk.
 #pragma once
 
 #include <span>
@@ -7,7 +8,7 @@
 #include <vector>
 
 #include "actors/transaction/transaction_context.hpp"
-#include "messages/lease_admin.hpp"
+#include "messages/admin/lease_admin.hpp"
 
 namespace dkv {
 

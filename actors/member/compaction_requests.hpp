@@ -10,7 +10,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/store/shard_copy.hpp"
-#include "messages/compact.hpp"
+#include "messages/admin/compact.hpp"
 
 namespace dkv {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/time.hpp"
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 #include "messages/peer/peer.hpp"
 
 namespace dkv {

@@ -6,7 +6,7 @@
 
 #include "actors/member/member_status.hpp"
 #include "actors/runtime/disk_faults.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

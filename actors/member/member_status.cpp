@@ -4,7 +4,7 @@
 
 #include "actors/runtime/disk_faults.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv {
 

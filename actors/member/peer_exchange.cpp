@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 
 namespace dkv {
 

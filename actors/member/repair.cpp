@@ -6,7 +6,7 @@
 
 #include "actors/member/source_check.hpp"
 #include "actors/replica/replica_actor.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 #include "topology/cut.hpp"
 
 namespace dkv {

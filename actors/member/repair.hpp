@@ -11,7 +11,7 @@
 
 #include "actors/member/last_copy.hpp"
 #include "actors/member/shard_view.hpp"
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 
 namespace dkv {
 

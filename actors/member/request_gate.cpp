@@ -5,7 +5,7 @@
 
 #include "actors/reply.hpp"
 #include "actors/runtime/disk_faults.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/verify.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 
 #include "actors/member/in_sync_set.hpp"
 #include "actors/primary/primary_actor.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/spare_copy.hpp"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/last_moves.hpp"
 
 namespace dkv {

@@ -6,7 +6,7 @@
 #include "actors/migration/moving_slots.hpp"
 #include "actors/reply.hpp"
 #include "messages/limits.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

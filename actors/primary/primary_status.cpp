@@ -2,7 +2,7 @@
 
 #include "actors/execution/lease_operations.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/reply.hpp"
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 #include "messages/limits.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/members.hpp"

@@ -6,10 +6,10 @@
 #include "actors/key_lease/lease_queries.hpp"
 #include "actors/primary/overtaken_writes.hpp"
 #include "actors/verify/range_hash.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/release.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "messages/quota_refusal.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 
 namespace dkv {
 

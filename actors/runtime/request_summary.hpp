@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "messages/admin/slow.hpp"
 #include "messages/rpc.hpp"
-#include "messages/slow.hpp"
 
 namespace dkv {
 

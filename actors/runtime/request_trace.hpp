@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "actors/runtime/time.hpp"
+#include "messages/admin/slow.hpp"
 #include "messages/ids.hpp"
-#include "messages/slow.hpp"
 
 namespace dkv {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "actors/runtime/copy_latency.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv {
 

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "actors/runtime/time.hpp"
+#include "messages/admin/top.hpp"
 #include "messages/rpc.hpp"
-#include "messages/top.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 #include "actors/runtime/jitter.hpp"
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/access/first_token.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"

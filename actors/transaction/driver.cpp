@@ -6,8 +6,8 @@
 #include "actors/execution/operations.hpp"
 #include "actors/flow/price.hpp"
 #include "actors/flow/read_charge.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/peer/transaction.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

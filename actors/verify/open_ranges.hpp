@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "actors/store/shard_copy.hpp"
+#include "messages/admin/verify.hpp"
 #include "messages/frame.hpp"
-#include "messages/verify.hpp"
 
 namespace dkv::verify {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "actors/store/shard_copy.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/verify.hpp"
 
 namespace dkv::verify {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "gateway/cli/usage.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv::cli {
 

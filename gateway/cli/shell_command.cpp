@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <vector>
 
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::cli {
 

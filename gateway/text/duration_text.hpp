@@ -4,8 +4,8 @@
 #include <chrono>
 #include <string>
 
-#include "messages/duration_text.hpp"
 #include "messages/result.hpp"
+#include "messages/text/duration_text.hpp"
 
 namespace dkv {
 

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <string_view>
 
-#include "messages/duration_text.hpp"
 #include "messages/operation.hpp"
+#include "messages/text/duration_text.hpp"
 
 namespace dkv {
 

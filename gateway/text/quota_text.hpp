@@ -7,7 +7,7 @@
 
 #include "gateway/text/escaping.hpp"
 #include "messages/result.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv {
 

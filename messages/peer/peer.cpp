@@ -2,7 +2,7 @@
 
 #include <xxhash.h>
 
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "messages/codec/fields.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/compat.hpp"

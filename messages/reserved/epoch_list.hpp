@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {

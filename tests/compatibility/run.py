@@ -23,6 +23,13 @@ from system_test import SystemTest  # noqa: E402
 LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
 RELEASE = "0c52350"
 OF_SHARED_BATCHES = ("batcher_test.go", "yield_test.go")  # the Go client no longer has them
+# The release's tests import private modules of the Python client, which had no subpackages.
+FLAT_MODULE_NAMES = """
+import sys
+for _name, _module in list(sys.modules.items()):
+    if _name.startswith("distrikv.") and _name.count(".") == 2:
+        globals()[_name.split(".")[2]] = sys.modules["distrikv." + _name.split(".")[2]] = _module
+"""
 DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
@@ -44,6 +51,8 @@ def setUpModule() -> None:
     for library in LIBRARIES:
         shutil.rmtree(checkout / library)
         shutil.copytree(ROOT / library, checkout / library, symlinks=True, ignore=shutil.ignore_patterns("*_test.go"))
+    with (checkout / "gateway/python/distrikv/__init__.py").open("a", encoding="utf-8") as package:
+        package.write(FLAT_MODULE_NAMES)
     for test in unchanged.glob("gateway/go/*_test.go"):
         if test.name not in OF_SHARED_BATCHES:
             shutil.copy(test, checkout / "gateway/go")

@@ -1,12 +1,12 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"
-#include "messages/duration_text.hpp"
+#include "messages/text/duration_text.hpp"
 #include "messages/frame.hpp"
-#include "messages/lease_admin.hpp"
+#include "messages/admin/lease_admin.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
 #include "messages/peer/peer.hpp"

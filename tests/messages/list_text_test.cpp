@@ -1,4 +1,4 @@
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 #include <gtest/gtest.h>
 #include <vector>

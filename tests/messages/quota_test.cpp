@@ -3,7 +3,7 @@
 #include <random>
 
 #include "messages/peer/quota_sums.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 #include "tests/messages/mutate.hpp"
 
 namespace dkv {

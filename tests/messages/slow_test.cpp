@@ -1,4 +1,4 @@
-#include "messages/slow.hpp"
+#include "messages/admin/slow.hpp"
 
 #include <gtest/gtest.h>
 

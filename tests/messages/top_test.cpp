@@ -1,4 +1,4 @@
-#include "messages/top.hpp"
+#include "messages/admin/top.hpp"
 
 #include <gtest/gtest.h>
 

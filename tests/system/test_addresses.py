@@ -7,7 +7,7 @@ import pathlib
 import tempfile
 
 import distrikv
-from distrikv import resolver
+from distrikv.rpc import resolver
 from named_machines import NamedMachines, isolate
 from nodes import PATIENCE_S, eventually, request
 from system_test import RING, SystemTest

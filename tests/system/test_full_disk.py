@@ -18,7 +18,7 @@ import unittest
 import unittest.mock
 
 import sickness
-from distrikv.releases import NO_SPACE_FOR_OUTCOMES
+from distrikv.rpc.releases import NO_SPACE_FOR_OUTCOMES
 from named_machines import CLONE_NEWNS
 from named_machines import isolate
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request

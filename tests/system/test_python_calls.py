@@ -7,7 +7,7 @@ from datetime import timedelta
 from unittest import mock
 
 import distrikv
-from distrikv import watch_requests
+from distrikv.http import watch_requests
 from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 

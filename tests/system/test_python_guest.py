@@ -80,7 +80,7 @@ class Threads(GuestTest):
     def test_threads_share_a_client_for_every_kind_of_call(self) -> None:
         client = self.client
         # Without the periodic check of a slow call, a lost wakeup ends in a timeout.
-        self.enterContext(mock.patch.object(distrikv.call, "PATIENCE", PATIENCE_S))
+        self.enterContext(mock.patch.object(distrikv.rpc.call, "PATIENCE", PATIENCE_S))
 
         def work(number: int) -> None:
             own = f"own/{number}"
@@ -112,7 +112,7 @@ class Threads(GuestTest):
         client.put("k", "v")
         self.nodes.freeze("a")
         calls = [self.pool.submit(client.put, "k", "w"), self.pool.submit(client.get, "k"), self.pool.submit(client.wait_prefix, "p")]
-        eventually(lambda: len({one for one in list(client._network.askers.values()) if isinstance(one, distrikv.call.Call)}) == 2,
+        eventually(lambda: len({one for one in list(client._network.askers.values()) if isinstance(one, distrikv.rpc.call.Call)}) == 2,
                    "both are sent")
         client.close()
         self.assertEqual([type(call.exception(PATIENCE_S)) for call in calls],

@@ -19,7 +19,8 @@ from unittest import mock
 
 import distrikv
 import freezegun
-from distrikv import queue_requests, watch_requests, worker_requests
+from distrikv.http import watch_requests
+from distrikv.jobs import queue_requests, worker_requests
 from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
 

@@ -12,8 +12,8 @@ import distrikv
 import msgpack
 import zmq
 from chunking_proxy import ChunkingProxy
-from distrikv.watch_moves import WatchMoves
-from distrikv.watch_requests import version_in
+from distrikv.http.watch_moves import WatchMoves
+from distrikv.http.watch_requests import version_in
 from named_machines import NamedMachines, isolate, system
 from nodes import PATIENCE_S, Cluster, eventually
 from system_test import RELEASES, SystemTest

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "tests/actors/conversation.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/access/token_expiry.hpp"

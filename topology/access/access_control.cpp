@@ -4,10 +4,10 @@
 #include <array>
 #include <utility>
 
-#include "messages/backup.hpp"
-#include "messages/compact.hpp"
-#include "messages/lease_admin.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/backup.hpp"
+#include "messages/admin/compact.hpp"
+#include "messages/admin/lease_admin.hpp"
+#include "messages/admin/verify.hpp"
 #include "topology/access/token_expiry.hpp"
 
 namespace dkv {

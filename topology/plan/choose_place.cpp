@@ -4,7 +4,7 @@
 #include <bit>
 #include <tuple>
 
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"

@@ -3,7 +3,7 @@
 #include <functional>
 #include <future>
 
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv::runtime {

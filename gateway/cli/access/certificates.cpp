@@ -7,7 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/endpoint.hpp"

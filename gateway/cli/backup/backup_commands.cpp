@@ -17,7 +17,7 @@
 #include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/recovery/backup/folder/manifest.hpp"
 #include "gateway/recovery/backup/folder/point_times.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::cli {
 

@@ -8,7 +8,7 @@
 
 #include "gateway/cli/global_options.hpp"
 #include "gateway/recovery/restore/restore_marker.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "messages/try.hpp"
 #include "topology/access/first_token.hpp"
 #include "topology/lineage.hpp"

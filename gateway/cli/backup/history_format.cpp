@@ -5,7 +5,7 @@
 #include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/text/escaping.hpp"
 #include "gateway/text/json_bytes.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::cli {
 

@@ -8,7 +8,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/common/folder/folder_files.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::cli {
 

@@ -10,7 +10,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/common/diagnosis/cluster_view.hpp"
-#include "messages/compact.hpp"
+#include "messages/admin/compact.hpp"
 
 namespace dkv::cli {
 

@@ -12,7 +12,7 @@
 
 #include "gateway/cli/wait.hpp"
 #include "gateway/common/diagnosis/cluster_view.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/verify.hpp"
 
 namespace dkv::cli {
 

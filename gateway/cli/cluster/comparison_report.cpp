@@ -10,7 +10,7 @@
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/text/json_bytes.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 #include "messages/reserved/kinds.hpp"
 
 namespace dkv::cli {

@@ -18,7 +18,7 @@
 #include "gateway/common/diagnosis/measures/fill_progress.hpp"
 #include "gateway/common/diagnosis/measures/moves.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "messages/try.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"

@@ -10,7 +10,7 @@
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/common/diagnosis/findings/damage_findings.hpp"
 #include "gateway/common/diagnosis/findings/slow_findings.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv::cli {
 

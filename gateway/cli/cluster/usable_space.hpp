@@ -9,7 +9,7 @@
 
 #include "actors/store/disk_level.hpp"
 #include "gateway/common/diagnosis/cluster_view.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv::cli {
 

@@ -11,7 +11,7 @@
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/common/diagnosis/findings/reported_conditions.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

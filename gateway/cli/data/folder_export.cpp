@@ -17,8 +17,8 @@
 #include "gateway/recovery/restore/lmdb_scratch.hpp"
 #include "gateway/recovery/salvage/copy_remains.hpp"
 #include "gateway/text/escaping.hpp"
+#include "messages/admin/restore_marker_key.hpp"
 #include "messages/reserved/transactions.hpp"
-#include "messages/restore_marker_key.hpp"
 
 namespace dkv::cli {
 

@@ -5,7 +5,7 @@
 #include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/shell_command.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

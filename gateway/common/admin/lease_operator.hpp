@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "messages/lease_admin.hpp"
+#include "messages/admin/lease_admin.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {

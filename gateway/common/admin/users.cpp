@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/text/quota_text.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/plan/user_plan.hpp"
 

@@ -17,7 +17,7 @@
 #include "gateway/common/diagnosis/measures/moves.hpp"
 #include "gateway/common/diagnosis/measures/primary_spread.hpp"
 #include "gateway/common/diagnosis/measures/tolerance.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"

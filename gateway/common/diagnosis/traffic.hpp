@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "gateway/common/diagnosis/cluster_view.hpp"
-#include "messages/top.hpp"
+#include "messages/admin/top.hpp"
 
 namespace dkv {
 

@@ -8,8 +8,8 @@
 
 #include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
-#include "messages/duration_text.hpp"
 #include "messages/operation.hpp"
+#include "messages/text/duration_text.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv::jobs {

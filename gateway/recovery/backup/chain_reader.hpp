@@ -13,7 +13,7 @@
 #include "gateway/recovery/backup/history_guard.hpp"
 #include "gateway/recovery/backup/rules.hpp"
 #include "gateway/recovery/backup/stub_filler.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 namespace dkv::backup {
 

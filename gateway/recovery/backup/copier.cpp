@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "gateway/recovery/backup/chain_reader.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 namespace dkv::backup {
 

@@ -1,6 +1,6 @@
 #include "gateway/recovery/backup/history_guard.hpp"
 
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 namespace dkv::backup {
 

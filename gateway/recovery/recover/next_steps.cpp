@@ -5,7 +5,7 @@
 #include "gateway/common/diagnosis/finding.hpp"
 #include "gateway/common/diagnosis/findings/outage_findings.hpp"
 #include "gateway/common/diagnosis/measures/histories.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/min_in_sync.hpp"

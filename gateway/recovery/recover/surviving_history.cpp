@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "gateway/recovery/recover/loss_account.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "messages/peer/records.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/try.hpp"

@@ -7,7 +7,7 @@
 
 #include "actors/log/epoch_history.hpp"
 #include "actors/log/log.hpp"
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 
 namespace dkv {
 

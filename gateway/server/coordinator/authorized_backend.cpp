@@ -7,8 +7,8 @@
 #include "gateway/client/requests/remove_all.hpp"
 #include "gateway/server/coordinator/shard_outages.hpp"
 #include "messages/authorizer.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/own_bytes.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 #include "actors/runtime/zmq_world.hpp"
 #include "gateway/common/admin/errors.hpp"
 #include "gateway/server/coordinator/shard_outages.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv {
 

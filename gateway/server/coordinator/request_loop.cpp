@@ -7,8 +7,8 @@
 #include "gateway/client/requests/request_options.hpp"
 #include "gateway/common/admin/errors.hpp"
 #include "messages/compat_requests.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/retry.hpp"
+#include "messages/text/no_reply.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
 

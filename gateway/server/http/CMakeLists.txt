@@ -20,9 +20,9 @@ dkv_library(dkv_http
     server/call_stream/call_reader.cpp server/call_stream/call_stream.cpp server/call_stream/call_streams.cpp server/call_stream/lanes.cpp
     server/call_stream/reply_writer.cpp server/call_stream/stream_call.cpp server/call_stream/unfinished_messages.cpp
     server/exchange.cpp server/httplib_server.cpp server/input_buffer.cpp server/listener.cpp server/mailbox.cpp server/peer.cpp
-    server/prefix_waits.cpp server/pressure.cpp server/queue_takes.cpp server/request_reader.cpp server/responder.cpp server/scan_threads.cpp
+    kv/prefix_waits.cpp server/pressure.cpp queues/queue_takes.cpp server/request_reader.cpp server/responder.cpp server/scan_threads.cpp
     server/server.cpp server/slow_requests.cpp
-    server/socket_batch.cpp server/stream_output.cpp server/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
+    server/socket_batch.cpp kv/stream_output.cpp kv/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp kv/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_json dkv_queue dkv_messages dkv_topology dkv_runtime
   USES dkv_admin dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::fmt PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)

@@ -10,8 +10,8 @@
 #include "gateway/common/diagnosis/finding_codes.hpp"
 #include "gateway/common/folder/data_folder.hpp"
 #include "gateway/server/node/memory/budget_monitor.hpp"
+#include "messages/admin/top.hpp"
 #include "messages/status.hpp"
-#include "messages/top.hpp"
 #include "messages/user.hpp"
 #include "topology/topology.hpp"
 

@@ -11,7 +11,7 @@
 #include "gateway/common/folder/copy_markers.hpp"
 #include "gateway/server/node/repair/repairs.hpp"
 #include "gateway/text/escaping.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 
 namespace dkv {
 

@@ -1,5 +1,5 @@
 #include "actors/log/epoch_history.hpp"
-#include "messages/epoch_comparison.hpp"
+#include "messages/admin/epoch_comparison.hpp"
 
 #include <algorithm>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // What a backup may cost a primary. The simulator checks what it reads.
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 
 #include "tests/actors/primary/primary_kit.hpp"
 

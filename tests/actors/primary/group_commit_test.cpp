@@ -1,5 +1,5 @@
 // When a primary holds its open frame for more writes, and what ends that.
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
 
 namespace dkv::test {

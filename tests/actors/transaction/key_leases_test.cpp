@@ -1,5 +1,5 @@
 // Leases (actors/key_lease) on three primaries.
-#include "messages/lease_admin.hpp"
+#include "messages/admin/lease_admin.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "tests/actors/transaction/three_shards.hpp"
 

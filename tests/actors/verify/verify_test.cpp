@@ -1,4 +1,4 @@
-#include "messages/verify.hpp"
+#include "messages/admin/verify.hpp"
 
 #include <gtest/gtest.h>
 #include <random>

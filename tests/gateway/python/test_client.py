@@ -16,7 +16,8 @@ import msgpack
 import zmq
 
 import distrikv
-from distrikv import bulk, protocol
+from distrikv import protocol
+from distrikv.rpc import bulk
 from forked import in_child
 
 
@@ -798,7 +799,7 @@ class ClientTest(FakeNodeTest):
         node = self.node()
         client = self.client(node)
         client._cluster.try_time = 60
-        with mock.patch.object(distrikv.call, "ONCE_WINDOW", 0):
+        with mock.patch.object(distrikv.rpc.call, "ONCE_WINDOW", 0):
             node.script = self.after(3, refuse(distrikv.Unavailable.code), node.serve)
             self.assertEqual(client.increment("n"), 1)
             node.script = self.after(1, refuse(distrikv.UnknownOutcome.code), node.serve)
@@ -913,7 +914,7 @@ class ClientTest(FakeNodeTest):
             client = self.client(node, exactly_once=exactly_once)
             client._calls._first_wait = 60  # a slow machine must not count
             client.put("k", "1")
-            with mock.patch.object(distrikv.call.Call, "__init__", side_effect=AssertionError):
+            with mock.patch.object(distrikv.rpc.call.Call, "__init__", side_effect=AssertionError):
                 client.put("k", "2", ttl=60, once="name", session=distrikv.Session())
                 self.assertEqual((client.increment("k", -5), client.get("k", True), client.delete("none")), (-3, b"-3", False))
                 self.assertEqual(client.get_many(["k", "none"]), [b"-3", None])

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from unittest import mock
 
 import distrikv
-from distrikv import turns
+from distrikv.rpc import turns
 from test_async_client import until
 from test_client import FakeNodeTest, one_shard, refuse, two_shards
 
@@ -22,7 +22,7 @@ class ImpatienceTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
     async def connect(self, node, timeout: float | None = 600) -> distrikv.AsyncClient:
         asyncio.get_running_loop().set_debug(False)
         self.enterContext(mock.patch.multiple(turns, _SHARED=4, _RESERVE_FOR_ONE_SHARD=2))
-        self.enterContext(mock.patch.object(distrikv.cluster, "_DEFAULT_TIMEOUT", 600))
+        self.enterContext(mock.patch.object(distrikv.rpc.cluster, "_DEFAULT_TIMEOUT", 600))
         return await self.enterAsyncContext(distrikv.AsyncClient(node.endpoint, timeout))
 
     def begin(self, count: int, call: Callable[[], Awaitable[object]]) -> asyncio.Future:

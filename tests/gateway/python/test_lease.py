@@ -354,7 +354,7 @@ class FirstAnswerTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
                     await asyncio.wait_for(getattr(client, name)("k"), 60)
 
     async def test_without_a_timeout_they_go_on_and_say_so_once(self):
-        self.enterContext(mock.patch.object(distrikv.cluster, "_DEFAULT_TIMEOUT", 0.05))
+        self.enterContext(mock.patch.object(distrikv.rpc.cluster, "_DEFAULT_TIMEOUT", 0.05))
         for name in self.WAITS:
             async with distrikv.AsyncClient(self.nobody) as client:
                 attempts = self.enterContext(mock.patch.object(client._cluster, "waits_on", wraps=client._cluster.waits_on))

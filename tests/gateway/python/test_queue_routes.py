@@ -73,7 +73,7 @@ class FaultyProxy(FakeNodeTest):
 
     def test_a_job_that_arrives_as_the_worker_stops_is_run(self):
         node, server = self.node_behind(LateJob)
-        self.enterContext(mock.patch("distrikv.queue_requests._WITHDRAWAL_GRACE", 1.5))  # for a slow machine
+        self.enterContext(mock.patch("distrikv.jobs.queue_requests._WITHDRAWAL_GRACE", 1.5))  # for a slow machine
 
         async def with_asyncio():
             async with distrikv.AsyncClient(node.endpoint, 20) as client:

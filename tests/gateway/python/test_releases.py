@@ -8,7 +8,7 @@ from unittest import mock
 import msgpack
 
 import distrikv
-from distrikv import releases
+from distrikv.rpc import releases
 from forked import in_child
 from test_async_client import until
 from test_client import FakeNodeTest, refuse, two_shards

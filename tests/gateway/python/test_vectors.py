@@ -6,7 +6,7 @@ import random
 import unittest
 
 from distrikv import Session, protocol, slot_of
-from distrikv.call import Verdict, home_key, judge
+from distrikv.rpc.call import Verdict, home_key, judge
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 TYPES = {"operations": protocol.TYPE_OPERATIONS, "topology": protocol.TYPE_TOPOLOGY, "status": protocol.TYPE_STATUS,

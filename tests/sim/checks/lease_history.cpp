@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "messages/lease_admin.hpp"
+#include "messages/admin/lease_admin.hpp"
 #include "messages/reserved/leases.hpp"
 #include "tests/sim/runs/failover_cluster.hpp"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "gateway/recovery/backup/copier.hpp"
-#include "messages/backup.hpp"
+#include "messages/admin/backup.hpp"
 #include "tests/sim/runs/failover_cluster.hpp"
 #include "tests/sim/world/backup_store.hpp"
 

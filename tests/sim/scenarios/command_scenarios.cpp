@@ -1,7 +1,7 @@
 // Scripted runs in which an operator's command meets a fault. A and B hold the shard; the keepers follow.
 #include "actors/keeper/keeper_actor.hpp"
-#include "messages/repair.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/repair.hpp"
+#include "messages/admin/verify.hpp"
 #include "tests/sim/checks/write_copies.hpp"
 #include "tests/sim/runs/life.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"

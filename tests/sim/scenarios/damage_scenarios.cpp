@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "messages/repair.hpp"
-#include "messages/verify.hpp"
+#include "messages/admin/repair.hpp"
+#include "messages/admin/verify.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
 

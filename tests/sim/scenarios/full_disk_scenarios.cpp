@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 #include "tests/linearizability/batches.hpp"
 #include "tests/sim/clients/lease_client.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "actors/member/old_files.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 #include "tests/sim/world/sim_world.hpp"
 
 namespace dkv::sim {

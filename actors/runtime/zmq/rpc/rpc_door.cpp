@@ -6,8 +6,8 @@
 
 #include "actors/runtime/zmq/rpc/return_address.hpp"
 #include "messages/authorizer.hpp"
-#include "messages/no_reply.hpp"
-#include "messages/restore_marker_key.hpp"
+#include "messages/text/no_reply.hpp"
+#include "messages/admin/restore_marker_key.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/access/keys.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/text/escaping.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/common/diagnosis/findings/damage_findings.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 

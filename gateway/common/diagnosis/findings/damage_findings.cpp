@@ -5,8 +5,8 @@
 
 #include "gateway/common/diagnosis/findings/reported_conditions.hpp"
 #include "gateway/common/diagnosis/measures/write_risk.hpp"
+#include "messages/admin/repair.hpp"
 #include "messages/compat.hpp"
-#include "messages/repair.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {

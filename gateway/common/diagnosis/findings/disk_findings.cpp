@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/common/diagnosis/findings/copy_findings.hpp"
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv {
 

@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "gateway/common/diagnosis/diagnosis.hpp"
-#include "messages/restore_marker_key.hpp"
+#include "messages/admin/restore_marker_key.hpp"
 
 namespace dkv {
 

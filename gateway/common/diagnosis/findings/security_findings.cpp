@@ -8,7 +8,7 @@
 #include <set>
 
 #include "gateway/common/diagnosis/measures/ca_rotation.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/access/tls.hpp"

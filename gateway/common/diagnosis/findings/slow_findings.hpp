@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "gateway/common/diagnosis/diagnosis.hpp"
-#include "messages/slow.hpp"
+#include "messages/admin/slow.hpp"
 
 namespace dkv {
 

@@ -1,7 +1,7 @@
 #include "gateway/common/diagnosis/findings/transaction_findings.hpp"
 
 #include "gateway/common/diagnosis/advice/down_nodes.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
 

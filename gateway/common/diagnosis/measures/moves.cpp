@@ -4,7 +4,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 

@@ -7,7 +7,7 @@
 #include "gateway/common/diagnosis/advice/node_choice.hpp"
 #include "gateway/common/diagnosis/cluster_view.hpp"
 #include "gateway/common/diagnosis/measures/write_risk.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 

@@ -6,7 +6,7 @@
 #include "gateway/server/http/admin/ask_node.hpp"
 #include "gateway/server/http/kv/scan.hpp"
 #include "gateway/server/ui/files.hpp"
-#include "messages/top.hpp"
+#include "messages/admin/top.hpp"
 
 namespace dkv::http {
 

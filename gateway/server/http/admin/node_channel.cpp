@@ -5,7 +5,7 @@
 
 #include "gateway/server/http/admin/ask_node.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "messages/try.hpp"
 #include "topology/codec.hpp"
 

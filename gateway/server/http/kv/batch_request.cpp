@@ -11,9 +11,9 @@
 #include "gateway/server/http/kv/scan.hpp"
 #include "gateway/server/http/protocol/conditions.hpp"
 #include "gateway/server/http/protocol/pages.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/order_guard.hpp"
 #include "messages/own_bytes.hpp"
+#include "messages/text/no_reply.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/atomic_batch.hpp"
 

@@ -8,7 +8,7 @@
 #include "gateway/server/http/protocol/answer.hpp"
 #include "gateway/text/lease_text.hpp"
 #include "gateway/text/operation_text.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::http {
 

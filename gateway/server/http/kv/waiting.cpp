@@ -5,7 +5,7 @@
 #include <random>
 
 #include "gateway/text/operation_text.hpp"
-#include "messages/duration_text.hpp"
+#include "messages/text/duration_text.hpp"
 
 namespace dkv::http {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/server/http/protocol/head.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv::http {
 

@@ -6,7 +6,7 @@
 #include "gateway/server/http/queues/job_steps.hpp"
 #include "gateway/server/http/queues/take.hpp"
 #include "gateway/text/utf8.hpp"
-#include "messages/duration_text.hpp"
+#include "messages/text/duration_text.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::http {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gateway/server/http/kv/key_api.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv::http {
 

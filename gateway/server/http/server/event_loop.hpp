@@ -18,13 +18,13 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
+#include "gateway/server/http/kv/waits.hpp"
 #include "gateway/server/http/server/busy_poll.hpp"
 #include "gateway/server/http/server/call_stream/call_streams.hpp"
 #include "gateway/server/http/server/listener.hpp"
 #include "gateway/server/http/server/loop_group.hpp"
 #include "gateway/server/http/server/responder.hpp"
 #include "gateway/server/http/server/socket_batch.hpp"
-#include "gateway/server/http/server/waits.hpp"
 
 namespace dkv::http {
 

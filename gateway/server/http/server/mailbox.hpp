@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "actors/runtime/descriptor.hpp"
+#include "gateway/server/http/queues/queue_news.hpp"
 #include "gateway/server/http/server/connection.hpp"
-#include "gateway/server/http/server/queue_news.hpp"
 
 namespace dkv::http {
 

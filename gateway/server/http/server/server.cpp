@@ -10,7 +10,7 @@
 #include "actors/runtime/tcp.hpp"
 #include "gateway/server/http/api.hpp"
 #include "gateway/server/http/server/event_loop.hpp"
-#include "gateway/server/http/server/streams.hpp"
+#include "gateway/server/http/kv/streams.hpp"
 #include "gateway/server/http/server/workers.hpp"
 #include "topology/endpoint.hpp"
 

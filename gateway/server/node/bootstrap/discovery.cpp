@@ -13,8 +13,8 @@
 #include "gateway/client/client.hpp"
 #include "gateway/server/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
-#include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {

@@ -15,7 +15,7 @@
 #include "gateway/server/node/bootstrap/one_node_store.hpp"
 #include "gateway/server/node/bootstrap/waiting_ports.hpp"
 #include "gateway/text/escaping.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 #include "topology/resolver.hpp"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "gateway/server/node/bootstrap/registered_host.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 

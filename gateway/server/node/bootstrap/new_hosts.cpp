@@ -5,7 +5,7 @@
 #include <utility>
 #include <xxhash.h>
 
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 

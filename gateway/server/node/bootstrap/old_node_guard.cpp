@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "gateway/client/client.hpp"
-#include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
+#include "messages/text/list_text.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {

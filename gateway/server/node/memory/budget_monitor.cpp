@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "messages/size_text.hpp"
+#include "messages/text/size_text.hpp"
 
 namespace dkv {
 

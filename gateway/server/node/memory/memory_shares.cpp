@@ -7,7 +7,7 @@
 #include "actors/flow/memory_plan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "messages/limits.hpp"
-#include "messages/list_text.hpp"
+#include "messages/text/list_text.hpp"
 
 namespace dkv {
 

@@ -9,7 +9,7 @@
 #include "gateway/common/folder/copy_markers.hpp"
 #include "gateway/common/folder/delete_copy.hpp"
 #include "gateway/common/folder/small_file.hpp"
-#include "messages/repair.hpp"
+#include "messages/admin/repair.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "gateway/server/http/kv/initial_scan.hpp"
-#include "gateway/server/http/server/stream_output.hpp"
+#include "gateway/server/http/kv/stream_output.hpp"
 #include "tests/gateway/server/http/fixture.hpp"
 
 namespace dkv::testing {

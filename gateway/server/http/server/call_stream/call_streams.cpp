@@ -4,7 +4,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/server/http/server/slow_requests.hpp"
-#include "messages/no_reply.hpp"
+#include "messages/text/no_reply.hpp"
 
 namespace dkv::http {
 

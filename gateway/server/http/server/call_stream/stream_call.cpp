@@ -6,9 +6,9 @@
 #include "gateway/common/json/batch.hpp"
 #include "gateway/server/http/protocol/conditions.hpp"
 #include "messages/check_beside_write.hpp"
-#include "messages/no_reply.hpp"
 #include "messages/order_guard.hpp"
 #include "messages/own_bytes.hpp"
+#include "messages/text/no_reply.hpp"
 #include "messages/value_buffers.hpp"
 
 namespace dkv::http {
