@@ -1,4 +1,4 @@
-"""What the dashboard's tests share. The browser reaches the open cluster only through a default nginx, under a path prefix, over plain HTTP."""
+"""What the dashboard's tests share. The browser reaches the open cluster only through nginx, under a path prefix, over plain HTTP."""
 
 import contextlib
 import json
@@ -10,9 +10,9 @@ from urllib.parse import quote
 
 import nodes
 from dashboard_page import ENTER, DashboardPage, patiently
-from proxy import Proxy
+from proxy import nginx_with
 
-NETWORK, PROXY = "127.1.2.", "10.117.0.9:8004/kv"  # as in nginx.conf
+NETWORK, PROXY = "127.1.2.", "10.117.0.9:8004/kv"
 KEYS = ".entries .mono"
 OVERFLOW = "const page = document.documentElement; arguments[0]([page.scrollWidth > page.clientWidth, page.scrollHeight > page.clientHeight]);"
 
@@ -21,6 +21,7 @@ class DashboardCase(unittest.TestCase):
     cluster: nodes.Cluster
     page: DashboardPage
     folder: Path
+    locations = f"location /kv/ {{ proxy_pass http://{NETWORK}2:8080/; }}"  # the hard case: it normalizes paths
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -31,8 +32,7 @@ class DashboardCase(unittest.TestCase):
         cls.page = cls.enterClassContext(DashboardPage())
         cls.addClassCleanup(cls.page.open, "about:blank")
         cls.cluster.wait_healthy()
-        configuration = str(Path(__file__).resolve().with_name("nginx.conf"))
-        cls.enterClassContext(Proxy(cls.folder / "nginx", PROXY, "nginx", "-p", ".", "-c", configuration))
+        cls.enterClassContext(nginx_with(cls.folder, PROXY, cls.locations))
         cls.page.open(f"http://{PROXY}/ui")
 
     def tearDown(self) -> None:

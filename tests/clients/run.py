@@ -33,6 +33,7 @@ from dashboard_outages import DashboardOutages  # noqa: E402
 from dashboard_queues import DashboardQueues  # noqa: E402
 from manual_site import ManualSite  # noqa: E402
 from own_network import LAN, enter_own_network  # noqa: E402
+from path_prefix import PathPrefix  # noqa: E402
 from proxy import Proxy  # noqa: E402
 from stream_client import GET, OK, PUT, Refused, Stream  # noqa: E402
 from typescript_page import TypeScriptPage  # noqa: E402
@@ -470,7 +471,7 @@ class Secure(unittest.TestCase):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    cases = Forwarding, Redirecting, Secure, Dashboard, DashboardOutages, DashboardQueues, ManualSite, TypeScriptPage
+    cases = Forwarding, Redirecting, Secure, Dashboard, DashboardOutages, DashboardQueues, PathPrefix, ManualSite, TypeScriptPage
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
 
 

@@ -91,7 +91,8 @@ def pack_cancel(request_id: int) -> bytes:
 
 class Stream:
     def __init__(self, host: str, port: int = 8080, credentials: pathlib.Path | None = None,
-                 headers: Mapping[str, str] | None = None, connection: socket.socket | None = None) -> None:
+                 headers: Mapping[str, str] | None = None, connection: socket.socket | None = None,
+                 path: str = "/v1/stream") -> None:
         """Uses TLS if there are credentials. Raises Refused."""
         self.socket = connection or socket.create_connection((host, port), PATIENCE_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -103,7 +104,7 @@ class Stream:
             self.socket = tls_context(login["ca"]).wrap_socket(self.socket, server_hostname=host)
             fields["Authorization"] = f"Bearer {login['token']}"
         lines = "".join(f"{name}: {value}\r\n" for name, value in {**fields, **(headers or {})}.items())
-        self.socket.sendall(f"GET /v1/stream HTTP/1.1\r\n{lines}\r\n".encode())
+        self.socket.sendall(f"GET {path} HTTP/1.1\r\n{lines}\r\n".encode())
         self._input = self.socket.makefile("rb")
         head = b"".join(itertools.takewhile(bytes.strip, self._input))
         if (status := int(head.split()[1])) != 101:
