@@ -148,7 +148,7 @@ func (w *worker) take(count int) (started int) {
 	}()
 	var answer takeAnswer
 	err := w.retry(taking, "take jobs", func(r round) (err error) {
-		answer, err = w.finishAndTake(taking, r, nil, count)
+		answer, err = w.waitForJobs(taking, r, count)
 		w.start(answer.jobs)
 		return err
 	})
@@ -184,7 +184,7 @@ func (w *worker) finish(tries []*jobTry, makeWay func()) {
 				count = len(tries)
 			}
 		}
-		answer, err = w.finishAndTake(w.lasting, r, receipts, count)
+		answer, err = w.finishAndTake(r, takeOrder{receipts, count})
 		w.start(answer.jobs)
 		return err
 	})

@@ -1,138 +1,94 @@
 package distrikv
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
-	"net/http"
-	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
-const (
-	maxJobsPerTake     = 256 // and receipts
-	maxWorkerNameBytes = 200
-)
+const maxJobsPerTake = 256 // and receipts
 
-var ownName struct {
-	once sync.Once
-	text string
+// A takeOrder is what a worker asks of POST /v1/take, which finishes jobs and takes others in one commit.
+type takeOrder struct {
+	receipts []string // of the jobs to finish
+	count    int      // the most jobs to take
 }
 
-// workerName is how holds name this process.
-func workerName() string {
-	ownName.once.Do(func() {
-		host, _ := os.Hostname()
-		name := strings.Map(func(r rune) rune {
-			if r < ' ' || r > '~' {
-				return '?'
-			}
-			return r
-		}, fmt.Sprintf("%s:%d", host, os.Getpid()))
-		ownName.text = name[:smaller(len(name), maxWorkerNameBytes)]
-	})
-	return ownName.text
-}
-
-// A takeAnswer is the result of finishAndTake.
-type takeAnswer struct {
-	finished []int // a status for each receipt
-	jobs     []*Job
-	isResent bool
-}
-
-// isLost is false for a receipt that was resent, because the first request may have finished its job.
-func (a *takeAnswer) isLost(receipt int) bool {
-	return a.finished[receipt] != http.StatusNoContent && !a.isResent
-}
-
-// finishAndTake makes one call, which takes up to count jobs. It waits for them only without receipts.
-// The end of the context withdraws it, so it may still return jobs.
-func (w *worker) finishAndTake(ctx context.Context, round round, receipts []string, count int) (answer takeAnswer, err error) {
+// waitForJobs makes one call, which waits for jobs and takes up to count. The end of the context withdraws it, so it may
+// still return jobs.
+func (w *worker) waitForJobs(ctx context.Context, round round, count int) (takeAnswer, error) {
 	if ctx.Err() != nil {
-		return answer, ctx.Err()
+		return takeAnswer{}, ctx.Err()
 	}
-	c, r, operation := w.queue.client, w.queue.takeRequest(w.jobOptions), finishCall
-	r.query.add("count", strconv.Itoa(count))
+	order := takeOrder{count: count}
+	r := w.requestFor(order)
+	r.withdrawal = ctx.Done()
+	var wait time.Duration // none after a failure, so that the end of an outage shows at once
+	if round.isFirst {
+		wait = keySlice
+	}
+	endWait := w.queue.client.letWait(&r, wait)
+	defer endWait()
+	if r.wait > 0 {
+		round.overdue.Reset(r.wait + outageTime)
+	}
+	return w.sendOrder(ctx, takeCall, r, order)
+}
+
+// finishAndTake makes one call, which finishes the order's jobs and takes those that are ready now.
+func (w *worker) finishAndTake(round round, order takeOrder) (takeAnswer, error) {
+	if w.lasting.Err() != nil {
+		return takeAnswer{}, w.lasting.Err()
+	}
+	answer, err := w.sendOrder(w.lasting, finishCall, w.requestFor(order), order)
+	answer.isResent = answer.isResent || !round.isFirst
+	return answer, err
+}
+
+func (w *worker) requestFor(order takeOrder) request {
+	r := w.queue.takeRequest(w.jobOptions)
+	r.query.add("count", strconv.Itoa(order.count))
 	r.query.add("raw", "true") // encoding/json takes longer for a large job than all the rest
-	r.body, r.pool = strings.Join(receipts, "\n"), urgentPool
-	if count == 0 {
-		r.effect = idempotent
+	r.body, r.pool, r.preferred = strings.Join(order.receipts, "\n"), urgentPool, w.preferredNode(r.lane.shards[0])
+	if takesJobs := order.count > 0; takesJobs {
+		// All slots may wait for this request, so it leaves a silent node. But with a limit, the probe may wait for this
+		// request's connection. A slow node would look silent, and the jobs of its answer would lose a try.
+		r.leavesSilent = !w.queue.client.limitsConnections()
 	} else {
-		// All slots may wait for this request. But with a limit, the probe may get no connection.
-		r.leavesSilent = !c.limitsConnections()
+		r.effect = idempotent
 	}
-	if len(receipts) == 0 {
-		operation, r.withdrawal = takeCall, ctx.Done()
-		var wait time.Duration // none after a failure, so that the end of an outage shows at once
-		if round.isFirst {
-			wait = keySlice
-		}
-		defer c.letWait(&r, wait)()
-		if r.wait > 0 {
-			round.overdue.Reset(r.wait + outageTime)
-		}
+	return r
+}
+
+// preferredNode keeps a worker at one node, because takes at different nodes lose claims to each other. It returns nil
+// if any node will do.
+func (w *worker) preferredNode(shard shardID) *node {
+	c := w.queue.client
+	if c.limitsConnections() { // each finish could wait behind the waiting take, for that node's only connection
+		return nil
 	}
-	// Takes at different nodes lose claims to each other, and the primary saves a hop. But with a limit,
-	// the waiting take may have that node's only connection.
-	if !c.limitsConnections() {
-		if r.preferred = c.primaryOf(r.lane.shards[0]); r.preferred == nil {
-			r.preferred = w.lastNode.Load()
-		}
+	if primary := c.primaryOf(shard); primary != nil { // it saves a hop
+		return primary
 	}
-	var answering *node
+	return w.lastNode.Load()
+}
+
+// sendOrder runs under w.lasting, because a cancelled request would lose the jobs of an answer that is on its way.
+// Once ctx has ended, a failure is kept from the hook.
+func (w *worker) sendOrder(ctx context.Context, operation string, r request, order takeOrder) (answer takeAnswer, err error) {
+	c := w.queue.client
+	var answering *node // nil after a failure
 	replies := 0
 	lasting, s := c.begin(w.lasting, operation, w.queue.name)
 	inDoubt, err := c.exchange(lasting, r, c.checkingRoute(func(reply *reply) (err error) {
 		replies++
-		if answer, err = w.queue.readTakeAnswer(reply, len(receipts), count); err == nil {
+		if answer, err = w.queue.readTakeAnswer(reply, order); err == nil {
 			answering = reply.node
 		}
 		return err
 	}))
 	w.lastNode.Store(answering)
-	answer.isResent = !round.isFirst || inDoubt || replies > 1
+	answer.isResent = inDoubt || replies > 1
 	return answer, s.endBackground(ctx, finalError(err, inDoubt))
-}
-
-// limitsConnections cannot see into a wrapper of a transport.
-func (c *Client) limitsConnections() bool {
-	t, ok := c.config.Transport.(*http.Transport)
-	return ok && t.MaxConnsPerHost > 0
-}
-
-func (q *Queue) readTakeAnswer(r *reply, receipts, count int) (answer takeAnswer, err error) {
-	if r.StatusCode != http.StatusOK {
-		return answer, r.failure()
-	}
-	var body struct {
-		Finished []int `json:"finished"`
-		Jobs     []struct {
-			entryJSON
-			ID      string `json:"id"`
-			Receipt string `json:"receipt"`
-			Try     int    `json:"try"`
-			Size    uint   `json:"size"`
-		} `json:"jobs"`
-	}
-	line, values, _ := bytes.Cut(r.content, []byte("\n"))
-	if json.Unmarshal(line, &body) != nil || body.Jobs == nil || len(body.Jobs) > count || len(body.Finished) != receipts {
-		return answer, r.failure()
-	}
-	answer.finished, answer.jobs = body.Finished, make([]*Job, len(body.Jobs))
-	for i := range body.Jobs {
-		item := &body.Jobs[i]
-		if item.Size > uint(len(values)) {
-			return takeAnswer{}, r.failure()
-		}
-		item.ValueBytes, values = append([]byte{}, values[:item.Size]...), values[item.Size:]
-		entry := item.toEntry()
-		answer.jobs[i] = &Job{ID: item.ID, Value: entry.Value, ContentType: entry.ContentType, Try: item.Try, Receipt: item.Receipt,
-			client: q.client, queue: q.name}
-	}
-	return answer, nil
 }
