@@ -387,22 +387,22 @@ class Call:
         return min(self.cluster.try_time, _CONNECT_TIME)
 
     async def _connect_and_send(self, requests: List[Request]) -> None:
-        problems: Dict[str, str] = {}  # by endpoint
+        problems: Dict[str, Optional[str]] = {}  # by endpoint: the error's text, or None if there is just no connection
         for endpoint, shard, places in requests:
             try:
                 if endpoint not in problems:
                     try_ends = min(self.deadline, monotonic() + self._connect_time(endpoint))
                     if self._send(await self.cluster.connect(endpoint, try_ends), shard, places):
                         continue
-                    problems[endpoint] = f"no connection to {endpoint}"
+                    problems[endpoint] = None
             except Unavailable as error:
                 problems[endpoint] = str(error)
             except Unauthenticated as error:
                 self._note_unreachable(endpoint, "the login was refused")
                 self._retry_login(places, str(error))
                 continue
-            self._note_unreachable(endpoint, "no connection" if problems[endpoint].startswith("no connection") else problems[endpoint])
-            why = Result(Unavailable.code, message=problems[endpoint] + self.cluster.advice())
+            self._note_unreachable(endpoint, problems[endpoint] or "no connection")
+            why = Result(Unavailable.code, message=(problems[endpoint] or f"no connection to {endpoint}") + self.cluster.advice())
             for place in places:
                 self._again(place, why, None)
             self.refresh = True
