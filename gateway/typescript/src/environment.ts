@@ -1,10 +1,14 @@
 // What the client takes from its process, if it has one: Node's modules, and where to connect if its options do not say so.
 import type * as asyncHooks from "node:async_hooks";
 import type * as diagnosticsChannel from "node:diagnostics_channel";
+import type * as net from "node:net";
+import type * as os from "node:os";
 
 interface Modules {
   "node:async_hooks": typeof asyncHooks;
   "node:diagnostics_channel": typeof diagnosticsChannel;
+  "node:net": typeof net;
+  "node:os": typeof os;
 }
 
 const globals = globalThis as { process?: Partial<NodeJS.Process> };

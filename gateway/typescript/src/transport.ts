@@ -1,5 +1,6 @@
 // What the client needs from an HTTP library, and how fetch provides it.
 import type { Bytes } from "./bytes.js";
+import { builtinModule } from "./environment.js";
 import { onAbort, type Stopwatch } from "./time.js";
 
 /** A larger body may be slow because of the link. */
@@ -93,16 +94,6 @@ export function fetchTransport(given: Fetch | undefined): Transport {
   };
 }
 
-interface NodeSocket {
-  on(event: "connect" | "error" | "close", listener: () => void): NodeSocket;
-  destroy(): void;
-}
-
-/** An import of node:net would break a bundle for browsers. A bundler's own `process` lacks the method. */
-interface NodeProcess {
-  getBuiltinModule?(name: "node:net"): { connect(port: number, host: string): NodeSocket };
-}
-
 /**
  * Node's fetch cannot cancel a connection attempt, so a request to an unreachable machine keeps the process alive for ten seconds.
  * This makes an attempt that the signal can end, and resolves once that has succeeded or failed.
@@ -112,8 +103,7 @@ export async function untilConnectEnds(node: string, signal: AbortSignal): Promi
   const dispatcher = (globalThis as Record<symbol, object | undefined>)[Symbol.for("undici.globalDispatcher.2")];
   if (dispatcher?.constructor.name !== "Agent") return;
   const { protocol, hostname, port } = new URL(node);
-  const net = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:net");
-  const socket = net?.connect(Number(port || (protocol === "https:" ? 443 : 80)), hostname.replace(/^\[|\]$/g, ""));
+  const socket = builtinModule("node:net")?.connect(Number(port || (protocol === "https:" ? 443 : 80)), hostname.replace(/^\[|\]$/g, ""));
   if (!socket) return;
   const end = (): void => { socket.destroy(); };
   const cancel = onAbort(signal, end);
