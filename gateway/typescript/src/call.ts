@@ -1,8 +1,8 @@
 // One call: its attempts, its timeout, and whether its write may have happened.
 import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
-import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unauthenticated,
-  Unavailable, UnknownOutcome } from "./errors.js";
+import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, TimeLimitExceeded, Unavailable,
+  UnknownOutcome } from "./errors.js";
 import type { HeadStart } from "./head_start.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
 import { Refusals } from "./refusals.js";
@@ -176,6 +176,7 @@ export class Call {
 
   async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number): Promise<T> {
     const { signal, session } = this.options;
+    const { login } = this.nodes;
     const began = this.#turn?.taken ?? new Stopwatch();
     const waitMs = this.wait?.ms ?? 0;
     const leftMs = (): number => waitMs + Math.min(timeoutMs - (this.#turn?.started ?? began).elapsedMs, LONGEST_TIMEOUT_MS - began.elapsedMs);
@@ -188,7 +189,7 @@ export class Call {
     for (let attempt = began; ; attempt = new Stopwatch()) {
       try {
         const reply = await this.#send(request, patienceMs, leftMs(), this.wait ? began.elapsedMs : 0);
-        if (reply.response.status === 401) this.#throwIfLoginRefused(reply);
+        if (login && reply.response.status === 401) throw login.refusedBy(reply.attempt.node);
         session?.merge(reply.header("X-Session") ?? "new");
         const result = read(reply);
         // A node that is cut off from the cluster answers probes, so only another node's success shows its fault.
@@ -207,8 +208,8 @@ export class Call {
         this.options.onFailure?.(withoutEffect(error));
         this.isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
         // Idempotency keys belong to a user, and the file's next token may be another's.
-        if (this.isInDoubt && this.effect !== "harmless" && this.nodes.login) this.#open.keptToken ??= this.#open.route?.token;
-        const mayRetry = isTransient(error) || this.#logsInAgain(error);
+        if (this.isInDoubt && this.effect !== "harmless" && login) this.#open.keptToken ??= this.#open.route?.token;
+        const mayRetry = isTransient(error) || login?.logsInAgain(error, (this.#refusedLogins ??= new Refusals()));
         if (mayRetry && node) this.options.trace?.noteFailure(node, error);
         if (!mayRetry || retryMs === 0 || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);
         if (attempt.elapsedMs >= 0.9 * patienceMs) patienceMs = Math.min(2 * patienceMs, timeoutMs);
@@ -217,19 +218,6 @@ export class Call {
         if (!hasTurn || !hasTime()) throw this.#final(error);
       }
     }
-  }
-
-  #throwIfLoginRefused({ attempt: { node } }: Reply): void {
-    const { login } = this.nodes;
-    if (login) throw login.refusal(`${node} refused the token in ${login.path}: it is wrong, expired or revoked`);
-  }
-
-  /** A node may not know a new user yet, and a credentials file may be replaced a moment after its token. */
-  #logsInAgain(error: DistriKVError): boolean {
-    const { login } = this.nodes;
-    if (!login || !(error instanceof Unauthenticated)) return false;
-    login.reread();
-    return !(this.#refusedLogins ??= new Refusals()).isDefinite(error);
   }
 
   #send(request: HttpRequest, patienceMs: number, leftMs: number, elapsedMs: number): Promise<Reply> {

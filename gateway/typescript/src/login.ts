@@ -1,13 +1,18 @@
-// What the client needs from a credentials file. Only the client for Node reads one.
+// What a credentials file decides for the client. Only the client for Node reads one.
 import type { DistriKVError } from "./errors.js";
+import type { Refusals } from "./refusals.js";
 
+export const mayGetToken = (node: string): boolean => /^(https:|http:\/\/localhost(:\d+)?(\/|$))/.test(node);
+
+/** Its errors are Unauthenticated, and say why the file was last unreadable, if it was. */
 export interface Login {
-  readonly path: string;
   readonly token: string;
-  /** Whether http URLs may be used, without the token. */
-  readonly allowsOpen: boolean;
-  /** Keeps the old contents if the file is unreadable, because somebody may be replacing it. */
-  reread(): void;
-  /** An Unauthenticated with this text, and with the reason why the file was last unreadable. */
-  refusal(text: string, options?: ErrorOptions): DistriKVError;
+  /** `token`, or undefined for an http URL that the file allows without one. Throws if the file does not allow the URL. */
+  tokenFor(node: string, token: string): string | undefined;
+  /** For a reply with the status 401. */
+  refusedBy(node: string): DistriKVError;
+  /** For a certificate that cannot be verified. */
+  distrusts(node: string, why: string, cause: unknown): DistriKVError;
+  /** Whether a call tries again after this error. It may read the file again. `refusals` are those of that call. */
+  logsInAgain(error: DistriKVError, refusals: Refusals): boolean;
 }

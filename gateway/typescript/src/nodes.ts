@@ -8,7 +8,7 @@ import { defaultNodes } from "./environment.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import { HeadStart } from "./head_start.js";
 import type { Needs } from "./lanes.js";
-import type { Login } from "./login.js";
+import { type Login, mayGetToken } from "./login.js";
 import { type Hook, Observer } from "./observer.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
@@ -167,7 +167,7 @@ function failureAt(node: string, error: unknown, login: Login | undefined): unkn
   if (error instanceof NotCarried) return error;
   if (login) {
     const { code = "", message = code } = (error as TransportError).cause ?? (error as TransportError);
-    if (BAD_CERTIFICATE.test(code)) return login.refusal(`cannot verify the certificate of ${node} with ${login.path}: ${message}`, { cause: error });
+    if (BAD_CERTIFICATE.test(code)) return login.distrusts(node, message, error);
   }
   if (!(error instanceof NotSent)) return noReply(node, error);
   return error.isRefusal ? error.cause : noReply(node, error.cause, true);
@@ -193,8 +193,6 @@ function headersOf(request: Pick<HttpRequest, "headers">, node: string, token: s
 function withoutSecrets(url: unknown): string {
   return String(url).replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/([?#]).+/s, "$1(hidden)").replace(/dkv_[\da-f]{32,}/g, "dkv_(hidden)");
 }
-
-const mayGetToken = (node: string): boolean => /^(https:|http:\/\/localhost(:\d+)?(\/|$))/.test(node);
 
 export class Nodes {
   readonly timeoutMs: number;
@@ -340,12 +338,7 @@ export class Nodes {
 
   /** The file may have changed since the URL was checked. */
   #tokenFor(node: string, token: string | undefined): string | undefined {
-    const { login } = this;
-    if (!login || token === undefined || node.startsWith("https:")) return token;
-    if (login.allowsOpen) return undefined;
-    if (mayGetToken(node)) return token;
-    throw login.refusal(`a token needs an https URL, not ${node}; if that node is not secured, ` +
-      `connect without credentials, or set allow_open in ${login.path}`);
+    return this.login && token !== undefined ? this.login.tokenFor(node, token) : token;
   }
 
   /** Asks the node last, until it answers a probe. */

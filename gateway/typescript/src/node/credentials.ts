@@ -3,8 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import { getSystemErrorMessage } from "node:util";
-import { Unauthenticated } from "../errors.js";
-import type { Login } from "../login.js";
+import { type DistriKVError, Unauthenticated } from "../errors.js";
+import { type Login, mayGetToken } from "../login.js";
+import type { Refusals } from "../refusals.js";
 
 const MOST_FILE_BYTES = 1 << 20;
 const MOST_SERVER_KEYS = 4;
@@ -89,7 +90,7 @@ function printable(path: string): string {
 }
 
 export class CredentialsFile implements Login {
-  readonly path: string;
+  readonly #path: string;
   #contents: Contents = { token: "", ca: "", allowsOpen: false };
   /** Of the last reading. */
   #problem = "";
@@ -97,8 +98,8 @@ export class CredentialsFile implements Login {
   /** Throws Unauthenticated for a bad file. */
   constructor(path: unknown) {
     if (typeof path !== "string") throw new TypeError("credentials must be the path of a credentials file");
-    this.path = resolve(path); // the program may change its working directory
-    this.reread();
+    this.#path = resolve(path); // the program may change its working directory
+    this.#reread();
     if (this.#problem) throw new Unauthenticated(this.#problem);
   }
 
@@ -111,17 +112,36 @@ export class CredentialsFile implements Login {
     return this.#contents.ca;
   }
 
-  get allowsOpen(): boolean {
-    return this.#contents.allowsOpen;
+  tokenFor(node: string, token: string): string | undefined {
+    if (this.#contents.allowsOpen && !node.startsWith("https:")) return undefined;
+    if (mayGetToken(node)) return token;
+    throw this.#refusal(`a token needs an https URL, not ${node}; if that node is not secured, ` +
+      `connect without credentials, or set allow_open in ${this.#path}`);
   }
 
-  reread(): void {
-    const contents = read(this.path);
-    if (typeof contents === "string") this.#problem = `credentials: ${printable(this.path)}: ${contents}`;
+  refusedBy(node: string): Unauthenticated {
+    return this.#refusal(`${node} refused the token in ${this.#path}: it is wrong, expired or revoked`);
+  }
+
+  distrusts(node: string, why: string, cause: unknown): Unauthenticated {
+    return this.#refusal(`cannot verify the certificate of ${node} with ${this.#path}: ${why}`, { cause });
+  }
+
+  /** A node may not know a new user yet, and the file may be replaced a moment after its token. */
+  logsInAgain(error: DistriKVError, refusals: Refusals): boolean {
+    if (!(error instanceof Unauthenticated)) return false;
+    this.#reread();
+    return !refusals.isDefinite(error);
+  }
+
+  /** Keeps the old contents if the file is unreadable, because somebody may be replacing it. */
+  #reread(): void {
+    const contents = read(this.#path);
+    if (typeof contents === "string") this.#problem = `credentials: ${printable(this.#path)}: ${contents}`;
     else [this.#contents, this.#problem] = [contents, ""];
   }
 
-  refusal(text: string, options?: ErrorOptions): Unauthenticated {
+  #refusal(text: string, options?: ErrorOptions): Unauthenticated {
     return new Unauthenticated(this.#problem ? `${text} (${this.#problem})` : text, options);
   }
 }
