@@ -520,12 +520,16 @@ class ClientTest(FakeNodeTest):
         self.assertEqual(node.requests, 1)
 
     def test_an_unknown_outcome_is_stated_once(self):
-        for reason in "stepping down", "the write may or may not have been applied: stepping down":
-            def refuse(code, reason=reason):
-                return lambda operations, request_id: [msgpack.packb([1, 0, request_id, [code, reason]])]
-            node = self.node(self.after(1, refuse(distrikv.UnknownOutcome.code), refuse(distrikv.DiskFull.code)))
-            with self.assertRaisesRegex(distrikv.UnknownOutcome, "stepping down.*; retry with the same idempotency key$") as raised:
-                self.client(node).put("k", "v", once="order-17")
+        def refuse(error, reason):
+            return lambda operations, request_id: [msgpack.packb([1, 0, request_id, [error.code, reason]])]
+        doubt = refuse(distrikv.UnknownOutcome, "the write may or may not have been applied: stepping down")
+        node = self.node(self.after(1, doubt, refuse(distrikv.DiskFull, "no space")))
+        with self.assertRaisesRegex(distrikv.UnknownOutcome, "no space.*; retry with the same idempotency key$") as refused:
+            self.client(node).put("k", "v", once="order-17")
+        with self.short_timeout(self.client(self.node(doubt))) as client:
+            with self.assertRaisesRegex(distrikv.UnknownOutcome, "; retry with the same idempotency key$") as timed_out:
+                client.put("k", "v", once="order-17")
+        for raised in refused, timed_out:
             self.assertEqual(str(raised.exception).count("have been applied"), 1)
 
     def test_a_duration_given_as_text_names_its_option(self):
