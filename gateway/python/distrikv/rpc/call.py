@@ -769,10 +769,10 @@ class Call:
             if self.results[place] is None:
                 self.results[place] = self._unknown(why) if self._may_write(code) else Result(Unavailable.code, message=why)
 
-    def _unknown(self, why: str) -> Result:
+    def _unknown(self, why: str, is_doubt_stated: bool = False) -> Result:
         has_callers_key = self.once is not None and self.ticket is None
         decide = "retry with the same idempotency key" if has_callers_key else "read the key before retrying"
-        doubt = "" if "have been applied" in why else ": the write may have been applied, or may still be"  # the node may say so
+        doubt = "" if is_doubt_stated else ": the write may have been applied, or may still be"
         return Result(UnknownOutcome.code, message=f"{why}{doubt}; {decide}")
 
     def _abort(self, error: ClientClosed) -> None:
@@ -796,4 +796,4 @@ class Call:
                 message = last.message if last.moved is None else "too many redirects for the key; retry later"
                 code = last.code if last.code in (Overloaded.code, Unauthenticated.code) else Unavailable.code
                 maybe = place in self.unanswered
-                self.results[place] = self._unknown(message) if maybe else Result(code, message=message)
+                self.results[place] = self._unknown(message, last.code == UnknownOutcome.code) if maybe else Result(code, message=message)
