@@ -16,6 +16,7 @@ import { type Sha256, sha256 } from "./sha256.js";
 import { readBody, Silence } from "./silence.js";
 import { type Batch, NotCarried, type StreamCall, type Streams } from "./streams.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted } from "./time.js";
+import { withReason } from "./trace.js";
 import { type Fetch, fetchTransport, type Incoming, type Route, SMALL_BODY_BYTES, type Transport, untilConnectEnds } from "./transport.js";
 import { STALL_MS, STREAM_CALLS_PER_TURN, Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
@@ -143,10 +144,11 @@ interface TransportError {
   cause?: TransportError;
 }
 
-/** Explains the errors that Node's HTTP parser and OpenSSL report for a wrong port or scheme. */
-function explained(why: string): string {
+/** Explains the errors that Node's HTTP parser and OpenSSL report for a wrong port or scheme. Their codes do not tell that. */
+function explained(why: string): string | undefined {
   if (why.includes("Expected HTTP/")) return `${why}. Check that this is the node's HTTP port (8080 by default)`;
-  return why.includes("wrong version number") ? "this port does not use TLS. Check the port, or use http:// for a cluster without credentials" : why;
+  if (why.includes("wrong version number")) return "this port does not use TLS. Check the port, or use http:// for a cluster without credentials";
+  return undefined;
 }
 
 const BAD_CERTIFICATE = /CERT|UNABLE_TO_VERIFY/;
@@ -158,8 +160,8 @@ function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError
   const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") ||
     /client error \(Connect\)|before secure TLS connection/.test(why) ||
     [/ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT/, BAD_CERTIFICATE].some((codes) => codes.test(cause?.code ?? code ?? ""));
-  const advice = isOfCheck && !wasNotSent && explained(why) === why ? CHECK_ADVICE : "";
-  return new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}${advice}`, { cause: error });
+  const reason = explained(why) ?? (isOfCheck && !wasNotSent ? why + CHECK_ADVICE : why);
+  return withReason(new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${reason}`, { cause: error }), reason);
 }
 
 /** The error of a transfer, as its caller gets it. */

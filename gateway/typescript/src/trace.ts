@@ -21,6 +21,14 @@ export interface CallInfo {
   retryCause: string;
 }
 
+/** For the errors whose message names their node: what has happened there. */
+const reasons = new WeakMap<Error, string>();
+
+export function withReason<E extends Error>(error: E, reason: string): E {
+  reasons.set(error, reason);
+  return error;
+}
+
 /** Counts the attempts of a call. One that needs several requests, such as a lock, counts only its first one and the retries. */
 export class Trace {
   attempts = 0;
@@ -39,8 +47,8 @@ export class Trace {
   }
 
   /** Only for a failure that may lead to a retry. */
-  noteFailure(node: string, { message }: Error): void {
-    this.#failure = `${node}: ${message.replace(`no reply from ${node}: `, "")}`;
+  noteFailure(node: string, error: Error): void {
+    this.#failure = `${node}: ${reasons.get(error) ?? error.message}`;
   }
 
   /** Of a batch that is not atomic. A failed condition is an answer, and no failure of the call. */
