@@ -26,7 +26,7 @@ type State = "opening" | "open" | "retired" | "closed" | "failed";
 export class NodeStream implements Stream, Carrier, SocketEvents {
   state: State = "opening";
   topologyVersion = 0;
-  /** Since it was created, and then since it has ended or its last call has. */
+  /** Its age while it opens, then its idle time, and at last the time since its end. It is no measure of the node's silence. */
   since = new Stopwatch();
   readonly #node: string;
   readonly #socket: StreamSocket;
@@ -38,9 +38,15 @@ export class NodeStream implements Stream, Carrier, SocketEvents {
   /** The node's clock minus performance.now(), or less. */
   #clockOffsetMs = 0;
   #openingMs = 0;
-  /** Since the upgrade, or the first call after the last success, was sent. It counts ticks, because a blocked event loop is not the node's fault. */
+  /**
+   * Whether the node is of use: since the upgrade, or the first call after the last success, was sent. A node that is cut off from
+   * its cluster still answers pings. It counts ticks, because a blocked event loop is not the node's fault.
+   */
   #unservedMs: number | undefined = 0;
-  /** Since the first call or cancel of a write that was sent after the node's last message or pong. It counts ticks too. */
+  /**
+   * Whether the link delivers: since the first call or cancel of a write that was sent after the node's last message or pong.
+   * A node that is only slow needs no reset. It counts ticks too.
+   */
   #unheardMs: number | undefined;
   /** Whether the cancel of a write is among those. */
   #hasUnheardCancel = false;
