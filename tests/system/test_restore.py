@@ -319,6 +319,7 @@ class Restore(RebuildTest):
         self.assertIsNone(client.get(MARKER))
 
         self.succeeds(target.cli("del-all", "--everything"))
+        self.assertIn("would be refused", self.succeeds(target.cli("restore", half, "--dry-run")))
         for options in [], ["--everything", "--yes"]:
             self.assertRegex(self.refused(target, 2, half, *options), "--allow-partial; nothing was written")
         self.assertEqual(client.count(), 0)

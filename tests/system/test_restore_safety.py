@@ -408,7 +408,8 @@ class Refusals(RestoreTest):
         self.move_clock("+1h")
         for mode in "--exact", "--overwrite":
             refuses(mode, "10m ago")
-        self.assertIn("this command is refused", self.restore(*EXACT, "--at", "10m ago", "--dry-run")["stderr"])
+        self.assertIn("--allow-gap", self.restore(*EXACT, "--at", "10m ago", "--dry-run")["warnings"]["point_refused"])
+        self.assertNotIn("point_refused", self.restore(*EXACT, "--at", "10m ago", "--dry-run", "--allow-gap")["warnings"])
         self.back_up()
         refuses("--exact", "10m ago")
 

@@ -349,11 +349,12 @@ class ClusterRestore {
   }
 
   int print_dry_run() const {
+    const char* const verdict = check_.is_point_refused() ? " would be refused" : " can be restored";
     return print_answer(job_.options.json,
                         {{"point", restore_point_json(point_->info())},
                          {"expired", forecast_.expired.count},
                          {"warnings", check_.warnings()}},
-                        describe_point(point_->info()) + " can be restored; nothing was written");
+                        describe_point(point_->info()) + verdict + "; nothing was written");
   }
 
   int print_result() const {

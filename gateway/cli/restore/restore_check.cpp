@@ -54,7 +54,7 @@ void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& 
   check_cluster(forecast, point.point().topology.get());
 }
 
-Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const RestoreForecast& forecast) const {
+Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const RestoreForecast& forecast) {
   std::string refusal;
   // With --deleted, the later points may have the other keys.
   if (forecast.is_incomplete && settings_.covers_all_keys() && !settings_.restores_deleted &&
@@ -69,7 +69,8 @@ Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const Rest
   }
   if (refusal.empty()) return {};
   if (!settings_.is_dry_run) return Error{Errc::bad_request, refusal + "; nothing was written"};
-  print_escaped("Without --dry-run, this command is refused: " + refusal, stderr);
+  is_point_refused_ = true;
+  add("point_refused", "without --dry-run, this command is refused: " + refusal);
   return {};
 }
 
