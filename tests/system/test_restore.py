@@ -314,7 +314,8 @@ class Restore(RebuildTest):
         half = str(target.folder / "half")
         done = target.cli("backup", half)
         self.assertEqual((done.returncode, "will lack keys" in done.stderr), (1, True))
-        self.assertIn("during an incomplete restore", target.cli("restore", half, "--everything", "--dry-run").stderr)
+        for keys in "--everything", "--prefix=k":
+            self.assertIn("incomplete_point", [one["code"] for one in self.restored(target, half, keys, "--dry-run")["warnings"]], keys)
         self.succeeds(target.cli("restore", folder, "--everything", "--yes"))
         self.assertIsNone(client.get(MARKER))
 

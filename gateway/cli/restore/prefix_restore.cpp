@@ -112,6 +112,7 @@ class PrefixRestore final : EarlierState {
     if (window_) done = window_->collect();
     if (settings_.is_exact) done = check_point_is_complete();
     if (done) done = restore_.compare_keys(prefix_.empty() ? point_->base_records() : 0);
+    if (done && !settings_.is_exact && !kRestoreMarkerKey.starts_with(prefix_)) done = look_for_marker();
     if (done) done = restore_.find_extra_keys(*target_);
     forecast_.is_source = is_backup_source(job_.client, *target_, *point_);
     return done;
@@ -120,6 +121,14 @@ class PrefixRestore final : EarlierState {
   Result<void> check_point_is_complete() {
     return read_point_key(*point_, kRestoreMarkerKey, [](const backup::RestoredRecord& /*marker*/) {
       return Error{Errc::bad_request, std::string(kPointOfIncompleteRestore) + ". --exact would delete them"};
+    });
+  }
+
+  /// The comparison meets the marker only if it has the prefix.
+  Result<void> look_for_marker() {
+    return read_point_key(*point_, kRestoreMarkerKey, [&](const backup::RestoredRecord& /*marker*/) {
+      forecast_.is_incomplete = true;
+      return Result<void>();
     });
   }
 
