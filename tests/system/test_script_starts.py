@@ -60,6 +60,11 @@ class ScriptStarts(SystemTest):
         self.assertEqual(budget(16384, 8, DISTRIKVD_MEMTABLE="1GiB"), "")
         self.assertEqual(budget(16384, 8, DISTRIKVD_MEMORY="3GiB"), "3GiB")
 
+    def test_a_stop_warns_of_a_folder_that_is_no_run_folder(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "misspelt")
+        done = subprocess.run([ROOT / "scripts/stop", "--run-dir", folder], text=True, capture_output=True, timeout=PATIENCE_S, check=False)
+        self.assertEqual((done.returncode, f"{folder} is not a run folder" in done.stderr), (0, True), done.stderr)
+
     def test_an_empty_run_folder_is_a_usage_error(self) -> None:
         for words in (["add-shard"], ["bench", "engine"], ["load-test"], ["namespaces", "down"], ["race"], ["remove-all"], ["remove-shard"],
                       ["run-multi"], ["stop"]):
