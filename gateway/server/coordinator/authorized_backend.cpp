@@ -5,6 +5,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/client/requests/remove_all.hpp"
+#include "gateway/server/coordinator/forwarding.hpp"
 #include "gateway/server/coordinator/shard_outages.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/own_bytes.hpp"
@@ -27,8 +28,6 @@ KeyRange whole_range(const Options& options) {
 /// Executes a batch on the owners of its keys, and waits.
 rpc::Reply execute_batch(Backend& backend, rpc::Request batch, std::chrono::milliseconds timeout,
                          std::uint64_t sender) {
-  // The batch has a reply by its deadline, unless the router has it.
-  constexpr std::chrono::milliseconds kReplySlack{500};
   const rpc::Reply none{0, rpc::no_reply(rpc::has_writes(batch))};
   const auto promise = std::make_shared<std::promise<rpc::Reply>>();
   std::future<rpc::Reply> future = promise->get_future();
@@ -38,7 +37,7 @@ rpc::Reply execute_batch(Backend& backend, rpc::Request batch, std::chrono::mill
        std::chrono::steady_clock::now() + timeout});
   requests.front().call->origin.sender = sender;
   backend.submit_to_cluster(std::move(requests));
-  return future.wait_for(timeout + kReplySlack) == std::future_status::ready ? future.get() : none;
+  return future.wait_for(timeout + kForwardSlack) == std::future_status::ready ? future.get() : none;
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include "gateway/client/requests/request_options.hpp"
 #include "gateway/common/admin/errors.hpp"
 #include "messages/compat_requests.hpp"
-#include "messages/retry.hpp"
 #include "messages/text/no_reply.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
@@ -21,9 +20,6 @@ constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
 constexpr std::chrono::milliseconds kRestartPause{10};
 /// A home gives up a transaction after 2 s. One that the deadline cuts off would have an unknown outcome.
 constexpr std::chrono::milliseconds kTimeForTransaction{2250};
-/// The client cuts larger batches into requests, off the submitter's thread.
-constexpr std::size_t kMaxLocalOperations = 1024;
-constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 
 /// Forwarding a request takes about as long as so many operations of a batch.
 constexpr std::size_t kWorkPerRequest = 16;
@@ -34,18 +30,6 @@ constexpr std::chrono::milliseconds kDirectPatience{100};
 
 bool may_meet_quota(const Operation& operation) {
   return operation.code == OpCode::put || operation.code == OpCode::increment;
-}
-
-bool is_plain_batch(const rpc::Request& request) { return !request.atomic && request.client_id == 0; }
-
-/// Whether the client might do more with the results of a direct attempt than to pass them on.
-bool needs_client(const rpc::Request& request, std::span<const OperationResult> results) {
-  const auto is_open = [&](const OperationResult& result) {
-    return judge(result.code, Repeatable::yes) == Verdict::send_again ||
-           (result.code == Errc::too_large &&
-            !is_plain_batch(request));  // other values may have crowded it out
-  };
-  return std::ranges::any_of(results, is_open) || compat::without_types(request, results);
 }
 
 /// Gives the writes the identities that the client gives them in a retry.
@@ -76,9 +60,9 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
       return_call(std::move(pending.call), {0, too_many_requests()});
       continue;
     }
-    if (!goes_directly(pending)) {
+    if (!direct_.allows(pending, price.payload)) {
       others.push_back(std::move(pending));
-    } else if (is_plain_batch(pending.call->request)) {
+    } else if (DirectAttempts::is_plain(pending.call->request)) {
       send_plain(std::move(pending));
     } else {
       send_watched(std::move(pending));
@@ -131,50 +115,11 @@ void RequestLoop::add_incoming(Pending pending) {
 }
 
 void RequestLoop::learn(const Topology& topology, NodeId self) {
-  std::vector<ShardId> shards;
-  for (const ShardInfo& shard : topology.shards) {
-    if (shard.primary == self) shards.push_back(shard.id);
-  }
-  std::ranges::sort(shards);
+  direct_.learn(topology, self);
   has_quotas_ = !topology.quotas.empty();
-  bool is_all_local = true;
-  for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
-    const auto found = std::ranges::lower_bound(shards, topology.slots[slot]);
-    const bool is_local = found != shards.end() && *found == topology.slots[slot];
-    local_shards_[slot].store(is_local ? static_cast<std::uint32_t>(found - shards.begin()) + 1 : 0,
-                              std::memory_order_relaxed);
-    is_all_local = is_all_local && is_local;
-  }
-  is_all_local_ = is_all_local;
   rpc::TopologyReply news{topology.version, encode_for_clients(topology)};
   const std::lock_guard lock(mutex_);
   incoming_topology_ = std::move(news);
-}
-
-/// The client keeps what needs its state from the start: order guards, sessions and waits, and whatever
-/// cancel() must find. It also spreads replica reads, and asks several nodes at once.
-bool RequestLoop::goes_directly(const Pending& pending) const {
-  const rpc::Request& request = pending.call->request;
-  const bool is_resent_in_parts = request.client_id != 0 && !request.atomic && request.operations.size() > 1;
-  const bool needs_guards = is_resent_in_parts && !pending.fixed_order;
-  if (needs_guards || pending.is_for_waits || request.session || request.wait ||
-      request.read != ReadMode::linearizable || request.operations.size() > kMaxLocalOperations ||
-      pending.price.payload > kMaxLocalPayloadBytes)
-    return false;
-  const auto all = [&](const auto& holds) {
-    return std::ranges::all_of(request.operations, [&](const Operation& operation) {
-      return !is_on_lease(operation.code) && holds(operation);
-    });
-  };
-  const auto shard_of = [this](const Operation& one) { return local_shards_[slot_of(one.key).value].load(); };
-  // The router answers when its slowest shard has. A resend would repeat the reads of the others, after their
-  // writes.
-  if (is_resent_in_parts) {
-    const std::uint32_t first = shard_of(request.operations.front());
-    return first != 0 && all([&](const Operation& one) { return shard_of(one) == first; });
-  }
-  const bool is_all_local = is_all_local_;
-  return all([&](const Operation& one) { return is_all_local || shard_of(one) != 0; });
 }
 
 std::size_t RequestLoop::window_cost_of(const Pending& pending) {
@@ -239,7 +184,7 @@ void RequestLoop::on_watched_reply(DirectReply direct) {
 void RequestLoop::on_direct_reply(Pending pending, DirectReply direct) {
   const rpc::Request& request = pending.call->request;
   auto results = results_of(std::move(direct.reply.body), request.operations.size());
-  if (needs_client(request, results)) {
+  if (DirectAttempts::needs_client(request, results)) {
     if (const std::lock_guard lock(mutex_); !is_stopped_) {
       direct.attempt = pending.attempt = ++last_attempt_;
       direct.reply.body = std::move(results);

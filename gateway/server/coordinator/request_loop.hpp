@@ -1,12 +1,9 @@
 // Executes operations on the shards that own their keys, each request until its own deadline. One thread and
 // one client serve all requests, so a request that waits costs only memory. The client routes and retries.
-// A batch of local keys goes to the router first, from the thread that submits it, as a single key does. The
-// client adopts that *direct attempt* if its reply asks for a retry. It also adopts a late attempt of an
-// atomic or idempotent batch.
+// If DirectAttempts allows it, the router gets a request first, and the client may adopt that attempt.
 // Senders take turns to start requests. One that is abandoned does not start, and is not retried.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <functional>
 #include <map>
@@ -22,7 +19,7 @@
 #include "actors/flow/revocable_budget.hpp"
 #include "actors/flow/sender_windows.hpp"
 #include "gateway/client/options.hpp"
-#include "gateway/server/coordinator/backend.hpp"
+#include "gateway/server/coordinator/forwarding.hpp"
 #include "gateway/server/coordinator/router_link.hpp"
 #include "topology/topology.hpp"
 
@@ -89,7 +86,6 @@ class RequestLoop {
   };
 
   bool reserve(Pending& pending);
-  bool goes_directly(const Pending& pending) const;
   static std::size_t window_cost_of(const Pending& pending);
   void send_plain(Pending pending);
   void send_watched(Pending pending);
@@ -129,9 +125,7 @@ class RequestLoop {
   std::optional<std::chrono::steady_clock::time_point> watch_at_;  // none of them is late before this
   // Every request thread submits, so a local batch reads these without the mutex.
   std::atomic<bool> is_stopped_ = false;  // changes under the mutex
-  /// By slot: the place of its shard among those whose primary is this node, from 1. Otherwise 0.
-  std::array<std::atomic<std::uint32_t>, kSlotCount> local_shards_{};
-  std::atomic<bool> is_all_local_ = false;
+  DirectAttempts direct_;
   std::atomic<bool> has_quotas_ = false;
 
   // Only the thread uses these.

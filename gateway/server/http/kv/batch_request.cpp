@@ -175,13 +175,9 @@ std::size_t BatchRequest::transaction_bytes() const {
   return 2 * price_of(request_.operations).running;  // on its home, and on the keys' shards
 }
 
-bool BatchRequest::may_pause(const rpc::Reply& reply) const {
-  return is_refused_whole(reply) && !waiting_ && (room_->granted_bytes != 0 || is_small());
-}
-
 [[gnu::noinline]] std::size_t BatchRequest::missing_room(const rpc::Reply& reply, Reservation& room) {
   if (waiting_) return 0;  // the listing has its own
-  if (is_refused_whole(reply)) return may_pause(reply) ? 0 : memory_bytes();
+  if (is_refused_whole(reply)) return may_pause() ? 0 : memory_bytes();
   if (!has_writes_ && !std::holds_alternative<Error>(reply.body)) {
     const std::size_t result_bytes = most_result_bytes(request_.operations, 0);
     const std::size_t value_bytes = std::min<std::size_t>(room_->value_bytes, kMaxReplyValueBytes);

@@ -44,8 +44,8 @@ class BatchRequest {
   void lend_room();
   /// About the memory that its shards need while it runs. 0 unless it is atomic and may span shards.
   std::size_t transaction_bytes() const;
-  /// Whether nothing has run because too many requests are unfinished, and the batch may stay in memory.
-  bool may_pause(const rpc::Reply& reply) const;
+  /// Whether it may stay in memory after a refusal. Otherwise it waits for room, and is parsed again.
+  bool may_pause() const { return !waiting_ && (room_->granted_bytes != 0 || is_small()); }
   /// Whether it may stay in memory without a share of a budget.
   bool is_small() const { return memory_bytes() <= kUncountedBytes; }
   /// See Exchange::missing_room().

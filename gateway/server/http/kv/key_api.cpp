@@ -115,13 +115,6 @@ std::optional<Answer> KeyApi::redirect_without_body(const Request& request, cons
   return redirect(*owner, asked);
 }
 
-bool KeyApi::is_for_another_node(const rpc::Reply& reply) {
-  if (const auto* error = std::get_if<Error>(&reply.body)) return error->code == Errc::unavailable;
-  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  if (results == nullptr || results->empty()) return false;
-  return results->front().code == Errc::moved || results->front().code == Errc::unavailable;
-}
-
 Answer KeyRequest::finish(KeyApi& keys, rpc::Reply& reply) const { return keys.finish(*this, reply); }
 
 [[gnu::flatten]] Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply& reply) {

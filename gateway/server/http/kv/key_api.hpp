@@ -28,12 +28,6 @@ class KeyApi {
   /// The question reuses `spare`, which is null or cleared.
   Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait,
               std::unique_ptr<KeyRequest> spare = {});
-  /// Whether this node has executed nothing, because the key's primary is elsewhere, changing or starting.
-  static bool is_for_another_node(const rpc::Reply& reply);
-  /// The same, and the client wants no redirect.
-  static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
-    return asked.forward && is_for_another_node(reply);
-  }
   Answer finish(const KeyRequest& asked, rpc::Reply& reply);
 
   /// The redirect for a write whose body the client holds back, so that the body is sent only once. Nothing

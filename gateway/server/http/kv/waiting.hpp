@@ -1,4 +1,4 @@
-// The parameter `wait`: how long a request waits, and for what. server/waits.hpp carries it out.
+// The parameter `wait`: how long a request waits, and for what. waits.hpp carries it out.
 #pragma once
 
 #include <chrono>

@@ -9,8 +9,6 @@ namespace dkv::http {
 
 namespace {
 
-/// The error of a read that times out says more than the loop's own.
-constexpr std::chrono::milliseconds kLastReadSlack{500};
 /// How often a secure node looks for changed users while requests wait.
 constexpr std::chrono::milliseconds kWaitReview{250};
 /// Between the attempts of a request for which the backend has no memory. There may be thousands.
@@ -77,7 +75,6 @@ Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Bac
 void Waits::begin_take(Held& held) {
   Waiting& waiting = *held.waiting;
   waiting.take->taker.sender = held.exchange().sender;
-  held.may_forward = false;
   calls_.hold(held, waiting.until);
   takes_.add(held.call_id, *waiting.take);
   if (waiting.until <= Clock::now()) time_out(held);
@@ -86,7 +83,7 @@ void Waits::begin_take(Held& held) {
 /// For a key.
 void Waits::ask(Held& held) {
   held.waiting->is_asking = true;
-  calls_.ask_cluster(held, std::max(Clock::now(), held.waiting->until));
+  calls_.ask(held, std::max(Clock::now(), held.waiting->until));
 }
 
 void Waits::time_out(Held& held) {
@@ -98,13 +95,13 @@ void Waits::time_out(Held& held) {
   if (!held.exchange().batch) return ask(held);  // after a pause
   held.waiting->is_asking = true;
   prefixes_.on_timeout(held.call_id, held.exchange().awaited().key);
-  connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
+  connections_.await(held, Clock::now() + call_timeout_ + kForwardSlack);
 }
 
 bool Waits::extends(Held& held) {
   if (!held.exchange().batch || held.waiting->ended || !prefixes_.is_delayed(held.exchange().awaited().key))
     return false;
-  connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
+  connections_.await(held, Clock::now() + call_timeout_ + kForwardSlack);
   return true;
 }
 
@@ -112,8 +109,8 @@ bool Waits::continues(Held& held) {
   Waiting& waiting = *held.waiting;
   rpc::Reply& reply = held.exchange().reply();
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply.body).code;
-  if (results == nullptr && code == Errc::overloaded && pauses(held)) return true;
+  const Errc code = first_code_of(reply);
+  if (held.exchange().next() == Forwarding::Next::wait_again && pauses(held)) return true;
   waiting.refused_since.reset();
   const bool may_go_on = !held.exchange().batch && !waiting.ended && Clock::now() < waiting.until;
   if (may_go_on && results != nullptr && is_answer(code) && !held.exchange().has_writes()) {
@@ -131,7 +128,7 @@ bool Waits::continues(Held& held) {
 /// After a refusal, when nothing has run. Returns false if the request must end with it.
 bool Waits::pauses(Held& held) {
   Waiting& waiting = *held.waiting;
-  if (held.exchange().batch || waiting.take || waiting.ended) return false;
+  if (waiting.ended) return false;
   const auto now = Clock::now();
   if (!waiting.refused_since) waiting.refused_since = now;
   if (now >= std::min(*waiting.refused_since + queue_timeout_, waiting.until + call_timeout_)) return false;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "gateway/server/http/kv/key_api.hpp"
 #include "messages/text/no_reply.hpp"
 
 namespace dkv::http {
@@ -16,9 +15,6 @@ constexpr std::size_t kMaxLingeringQueues = 1'000;
 /// The groups of a node share this for their page sizes. A listed job takes about 150 bytes.
 constexpr std::size_t kQueuePageKeys = 16'000;
 constexpr std::size_t kMinQueuePageKeys = 8;
-
-/// A forwarded step has its reply by its deadline. One that the router has may be lost.
-constexpr std::chrono::milliseconds kStepReplySlack{500};
 
 Error no_scan_for_queue() { return {Errc::overloaded, "the node cannot scan the queue now; retry later"}; }
 
@@ -36,7 +32,7 @@ void QueueTakes::schedule(Group& group, Clock::time_point at) {
     if (at != Clock::time_point::max()) agenda_.emplace(at, &group);
   }
   wake_at_ = agenda_.empty() ? Clock::time_point::max() : agenda_.begin()->first;
-  if (!steps_.empty()) wake_at_ = std::min(wake_at_, steps_.begin()->second.deadline + kStepReplySlack);
+  if (!steps_.empty()) wake_at_ = std::min(wake_at_, steps_.begin()->second.deadline + kForwardSlack);
 }
 
 // ---- requests
@@ -100,13 +96,14 @@ void QueueTakes::on_news(const QueueNews& news) {
   schedule(group, {});
 }
 
-/// As for a key, a step is forwarded only if this node has said that it has executed nothing.
 void QueueTakes::on_reply(CallPtr call) {
   const auto step = steps_.find(call->reply.request_id);
   if (step == steps_.end()) return;
-  if (step->second.is_forwarded || !KeyApi::is_for_another_node(call->reply) || call->origin.is_abandoned())
+  Forwarding& forwarding = step->second.forwarding;
+  if (forwarding.after(Forwarding::Kind::queue_step, call->reply, call->origin.is_abandoned()) !=
+      Forwarding::Next::forward)
     return end_step(step, std::move(call->reply.body), {Clock::now(), jobs::now_us()});
-  step->second.is_forwarded = true;
+  forwarding = Forwarding::at_cluster();
   ClusterRequest request{make_call(std::move(call->request)), step->second.deadline};
   request.call->origin.sender = call->origin.sender;
   request.call->origin.abandoned = std::move(call->origin.abandoned);
@@ -124,7 +121,7 @@ void QueueTakes::end_step(Steps::iterator step, decltype(rpc::Reply::body) body,
 
 void QueueTakes::tend() {
   const jobs::Moment now{Clock::now(), jobs::now_us()};
-  while (!steps_.empty() && steps_.begin()->second.deadline + kStepReplySlack <= now.steady)
+  while (!steps_.empty() && steps_.begin()->second.deadline + kForwardSlack <= now.steady)
     end_step(steps_.begin(), rpc::no_reply(true), now);
   while (wake_at_ <= now.steady) tend_group(*agenda_.begin()->second, now);
 }

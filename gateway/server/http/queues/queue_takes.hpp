@@ -75,7 +75,7 @@ class QueueTakes {
     std::uint64_t request;
     std::size_t operations;
     Clock::time_point deadline;
-    bool is_forwarded = false;
+    Forwarding forwarding = Forwarding::at_router();
   };
 
   using Steps = std::map<std::uint64_t, RunningStep>;  // by id, and so by deadline

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "gateway/server/http/kv/key_api.hpp"
 #include "messages/text/no_reply.hpp"
 
 namespace dkv::http {
@@ -14,13 +13,8 @@ namespace {
 constexpr int kDescriptorBits = 24;
 constexpr std::uint64_t kCallIdStep = std::uint64_t{kMaxRequestThreads} << kDescriptorBits;
 constexpr std::uint64_t kCallIdMask = UINT64_MAX >> 1;
-/// The backend ends a forwarded request after the same time, and can say more about its outcome.
-constexpr std::chrono::milliseconds kForwardSlack{500};
 /// See KeyRequest::is_call_optional. A shard that refuses writes must still serve reads.
 constexpr std::chrono::milliseconds kOptionalCallTime{1000};
-/// The pauses after refusals double from the first to the longest.
-constexpr std::chrono::milliseconds kFirstRefusalPause{1};
-constexpr std::uint8_t kMaxPauseDoublings = 6;
 /// Clients whose writes were answered together are likely to write again together, and can share a sync.
 constexpr std::chrono::microseconds kGatherTime{100};
 
@@ -28,14 +22,6 @@ CallPtr call_of(const Held& held) {
   CallPtr call = held.exchange().next_call();
   call->request.request_id = held.call_id;
   return call;
-}
-
-/// Of a reply for one key.
-Errc code_of_reply(const rpc::Reply& reply) {
-  if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body))
-    return results->empty() ? Errc::ok : results->front().code;
-  const auto* error = std::get_if<Error>(&reply.body);
-  return error != nullptr ? error->code : Errc::ok;
 }
 
 /// Replaces the reply of an abandoned request that would need another call.
@@ -65,12 +51,11 @@ CallQueue::CallQueue(std::size_t loop, ConnectionTable& connections, Mailbox& ma
       retry_time_(retry_time),
       last_id_(std::uint64_t{loop} << kDescriptorBits) {}
 
-void CallQueue::ask_node(Held& held) {
-  const auto now = slice_.now();
-  hold(held, now + timeout_);
-  held.may_forward = true;
-  held.refusals = 0;
-  held.exchange().asked_at = now;
+void CallQueue::ask(Held& held, Clock::time_point start) {
+  if (!Forwarding::starts_at_router(held.exchange().kind())) return ask_cluster(held, start);
+  hold(held, start + timeout_);
+  held.exchange().forwarding = Forwarding::at_router();
+  held.exchange().asked_at = start;
   if (!held.exchange().has_writes()) return ready_.push_back(call_of(held));
   if (writes_.gathered.empty()) writes_.until = Clock::now() + kGatherTime;
   writes_.gathered.push_back(call_of(held));
@@ -79,10 +64,8 @@ void CallQueue::ask_node(Held& held) {
 void CallQueue::ask_cluster(Held& held, Clock::time_point start) {
   const bool is_optional = !held.exchange().batch && held.exchange().key->is_call_optional;
   hold(held, start + (is_optional ? std::min(timeout_, kOptionalCallTime) : timeout_) + kForwardSlack);
-  held.may_forward = false;
-  held.refusals = 0;
+  held.exchange().forwarding = Forwarding::at_cluster();
   held.exchange().asked_at = start;
-  held.exchange().is_forwarded = true;
   add_forward(held);
 }
 
@@ -92,21 +75,22 @@ void CallQueue::hold(Held& held, Clock::time_point deadline) {
 }
 
 bool CallQueue::continues(Held& held) {
-  if (held.exchange().batch) return continues_batch(held);
-  KeyRequest& asked = *held.exchange().key;
-  rpc::Reply& reply = held.exchange().reply();
-  if (asked.session && reply.session) asked.session->take(*reply.session);
-  const bool was_optional = asked.is_call_optional;
-  if (const Errc code = code_of_reply(reply); code != Errc::ok) {
-    // In both cases the node has executed nothing, so the request runs at most once.
-    if (held.may_forward && KeyApi::must_forward(asked, reply)) {
-      if (ends_abandoned(held)) return false;
-      held.exchange().running.release();  // or writes for a dead shard would hold up those of all others
+  Exchange& exchange = held.exchange();
+  rpc::Reply& reply = exchange.reply();
+  if (!exchange.batch && exchange.key->session && reply.session) exchange.key->session->take(*reply.session);
+  if (!is_answer(first_code_of(reply))) {
+    const Forwarding::Next next = exchange.next();
+    if (next == Forwarding::Next::drop && ends_abandoned(held)) return false;
+    if (next == Forwarding::Next::repeat && pauses(held)) return true;
+    if (next == Forwarding::Next::forward) {
+      exchange.running.release();  // or writes for a dead shard would hold up those of all others
       ask_cluster(held, slice_.now());
       return true;
     }
-    if (code == Errc::overloaded && !asked.waiting && !was_optional && pauses(held)) return true;
   }
+  if (exchange.batch) return continues_batch(held);
+  KeyRequest& asked = *exchange.key;
+  const bool was_optional = asked.is_call_optional;
   asked.has_client_left = held.connection && held.connection->has_ended();
   if (asked.prepare_next_attempt(reply) && !ends_abandoned(held)) {
     was_optional || asked.is_call_optional ? ask_cluster(held, slice_.now()) : ask_again(held);
@@ -117,27 +101,27 @@ bool CallQueue::continues(Held& held) {
 }
 
 [[gnu::noinline]] bool CallQueue::continues_batch(Held& held) {
-  BatchRequest& batch = *held.exchange().batch;
-  if (batch.may_pause(held.exchange().reply())) return pauses(held);
-  if (!batch.prepare_next_attempt(held.exchange().reply()) || ends_abandoned(held)) return false;
+  if (!held.exchange().batch->prepare_next_attempt(held.exchange().reply()) || ends_abandoned(held))
+    return false;
   ask_again(held);
   return true;
 }
 
 /// Returns false if there is no time for another attempt. The exchange keeps the refusal meanwhile.
 [[gnu::noinline]] bool CallQueue::pauses(Held& held) {
-  const auto until = slice_.now() + kFirstRefusalPause * (1 << held.refusals);
-  if (held.exchange().is_abandoned() || until >= held.exchange().asked_at + retry_time_) return false;
-  if (held.refusals < kMaxPauseDoublings) ++held.refusals;
+  const auto until = slice_.now() + held.exchange().forwarding.next_pause();
+  if (until >= held.exchange().asked_at + retry_time_) return false;
   held.is_paused = true;
   held.gives_up_at = held.deadline;
   hold(held, until);
   return true;
 }
 
-[[gnu::noinline]] void CallQueue::end_pause(Held& held) {
+[[gnu::noinline]] bool CallQueue::repeats(Held& held) {
+  if (held.exchange().is_abandoned() || slice_.now() >= held.gives_up_at) return false;
   connections_.await(held, held.gives_up_at);
   ask_again(held);
+  return true;
 }
 
 bool CallQueue::extends(Held& held) {
@@ -155,7 +139,7 @@ Error CallQueue::timeout_error(const Held& held) {
 
 void CallQueue::ask_again(Held& held) {
   number(held);  // the deadline stays, and bounds the number of attempts
-  held.may_forward ? ready_.push_back(call_of(held)) : add_forward(held);
+  held.exchange().forwarding.is_at_router() ? ready_.push_back(call_of(held)) : add_forward(held);
 }
 
 Held* CallQueue::sender_of(std::uint64_t id) const {

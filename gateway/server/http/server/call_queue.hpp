@@ -1,6 +1,5 @@
-// An event loop's calls to the backend. It numbers them, so that a late reply finds nobody, and decides when
-// they leave: writes wait briefly for each other, and a call that a shard has no room for pauses. Replies
-// come to the mailbox.
+// An event loop's calls to the backend. It numbers them, so that a late reply finds nobody, lets writes wait
+// briefly for each other, and carries out what Forwarding decides. Replies come to the mailbox.
 #pragma once
 
 #include <cstdint>
@@ -25,16 +24,14 @@ class CallQueue {
   CallQueue(std::size_t loop, ConnectionTable& connections, Mailbox& mailbox, Backend& backend,
             const Slice& slice, std::chrono::milliseconds timeout, std::chrono::milliseconds retry_time);
 
-  /// Asks this node for the connection's key.
-  void ask_node(Held& held);
-  /// Asks the cluster for its key or batch. The timeout starts at `start`.
-  void ask_cluster(Held& held, Clock::time_point start);
+  /// Sends its key or batch where Forwarding says. The timeout starts at `start`.
+  void ask(Held& held, Clock::time_point start);
   /// Makes the connection wait until `deadline` under a new id, without a call.
   void hold(Held& held, Clock::time_point deadline);
   /// Takes the reply in the connection's exchange. Returns true if its request needs another call.
   bool continues(Held& held);
-  /// Repeats the call of a connection whose pause is over.
-  void end_pause(Held& held);
+  /// At the end of a pause: repeats the call, unless its time is over or it has been abandoned.
+  bool repeats(Held& held);
   /// At the deadline of a call: adopts a later one, if the backend has set that for a slow transfer.
   bool extends(Held& held);
   /// The error of a call that has no reply at its deadline.
@@ -56,6 +53,7 @@ class CallQueue {
   Clock::time_point wake_at() const;
 
  private:
+  void ask_cluster(Held& held, Clock::time_point start);
   void number(Held& held);
   void add_forward(const Held& held);
   bool continues_batch(Held& held);

@@ -35,9 +35,7 @@ struct Held {
   std::uint64_t stranger = 0;  // its rank among the strangers of all loops
   // Of CallQueue:
   std::uint64_t call_id = 0;        // of the reply that it waits for; 0: none
-  bool may_forward = false;         // its call has gone only to this node
   bool is_paused = false;           // after a refusal; it asks again at its deadline
-  std::uint8_t refusals = 0;        // of this request
   Clock::time_point gives_up_at{};  // while it is paused
   // Of EventLoop:
   std::shared_ptr<RoomQueue::Ticket> ticket{};  // while it waits for room

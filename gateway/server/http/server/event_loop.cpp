@@ -421,7 +421,7 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
     held.is_paused = false;
     return connections_.await(held, slice_.now());
   }
-  if (held.exchange().abandon() && held.is_paused) held.gives_up_at = {};
+  held.exchange().abandon();
 }
 
 void EventLoop::serve(Held& held, bool timed_out) {
@@ -497,7 +497,7 @@ void EventLoop::ask(Held& held) {
     calls_.add(ShardNames::question());
   }
   if (exchange.waiting() != nullptr) return begin_wait(held);
-  exchange.batch ? calls_.ask_cluster(held, slice_.now()) : calls_.ask_node(held);
+  calls_.ask(held, slice_.now());
 }
 
 /// A request for a prefix or a job waits on the loop of its prefix.
@@ -550,13 +550,13 @@ void EventLoop::give_up(Held& held) {
     return resume(held);
   }
   if (std::exchange(held.is_paused, false))
-    return is_listening() && slice_.now() < held.gives_up_at ? calls_.end_pause(held) : resume(held);
+    return is_listening() && calls_.repeats(held) ? void() : resume(held);
   const Waiting* waiting = held.waiting;
   const bool is_owed_reply = waiting == nullptr || waiting->is_asking;
   if (!is_owed_reply && !waiting->ended) return waits_.time_out(held);
   if (waiting != nullptr && waits_.extends(held)) return;
   if (is_owed_reply && is_listening() && calls_.extends(held)) return;
-  held.may_forward = false;  // there is no time left
+  held.exchange().forwarding.time_out();
   held.exchange().abandon();
   const Error error = is_owed_reply ? calls_.timeout_error(held) : *waiting->ended;
   answer(held, answered_call({held.call_id, error}));

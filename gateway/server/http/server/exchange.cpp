@@ -74,7 +74,7 @@ std::size_t Exchange::missing_room(const Gate& answers) {
   key->waiting->until = wait_ends_;
   if (is_abandoned_ || std::chrono::steady_clock::now() >= wait_ends_) return false;
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply().body);
-  const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply().body).code;
+  const Errc code = first_code_of(reply());
   const bool goes_on =
       is_answer(code) ? key->waiting->is_unchanged(code == Errc::ok ? results->front().version : Position{})
                       : code == Errc::unavailable;
@@ -96,7 +96,7 @@ void Exchange::lend_room() { batch ? batch->lend_room() : room.release(); }
 void Exchange::clear_except_key() {
   caller.reset();
   asked_at = {};
-  is_forwarded = false;
+  forwarding = {};
   is_abandoned_ = false;
   if (batch) {
     batch.reset();

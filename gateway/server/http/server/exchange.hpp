@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "actors/runtime/call.hpp"
+#include "gateway/server/coordinator/forwarding.hpp"
 #include "gateway/server/http/kv/batch_request.hpp"
 #include "gateway/server/http/kv/key_request.hpp"
 
@@ -22,6 +23,15 @@ class Exchange {
   /// The operation of such a request.
   Operation awaited() const { return batch ? batch->prefix_get() : key->operation(); }
   bool has_writes() const { return batch ? batch->has_writes() : kind_of(key->code).writes; }
+  Forwarding::Kind kind() const {
+    using Kind = Forwarding::Kind;
+    if (batch) return batch->may_pause() ? Kind::batch : Kind::unrepeated;
+    if (key->waiting) return key->waiting->take ? Kind::unrepeated : Kind::waiting_key;
+    if (key->is_call_optional) return Kind::unrepeated;
+    return key->forward ? Kind::key : Kind::key_or_redirect;
+  }
+  /// Requires has_reply().
+  Forwarding::Next next() const { return forwarding.after(kind(), reply(), is_abandoned_); }
 
   /// The call for the next attempt of `key`, without id and on_reply.
   CallPtr next_call();
@@ -71,13 +81,13 @@ class Exchange {
   /// The connection was reset, or its input has waited through a stall of the loop. A close is then not taken
   /// for a half-close: the client may have given up, and written the key again.
   bool may_be_cancelled = false;
+  Forwarding forwarding;
   /// See ClusterRequest. Null until the connection has forwarded a request.
   std::shared_ptr<std::atomic<std::chrono::steady_clock::time_point>> extended_until;
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;
   std::chrono::steady_clock::time_point asked_at;  // zero: not yet
-  bool is_forwarded = false;                       // the reply comes through a client, without a trace
 
  private:
   bool outlives_client() const;

@@ -10,14 +10,15 @@ namespace dkv::http {
 void note_if_slow(SlowLog& log, const Exchange& exchange, const std::string& client) {
   const rpc::Reply& reply = exchange.reply();
   const std::size_t reply_bytes = value_bytes_of(reply);
-  const bool is_untraced = exchange.is_forwarded || std::holds_alternative<Error>(reply.body);
+  const bool is_forwarded = exchange.forwarding.is_at_cluster();  // a client's reply has no trace
+  const bool is_untraced = is_forwarded || std::holds_alternative<Error>(reply.body);
   if (!reply.trace && !is_untraced && !log.is_large(std::max(exchange.body_bytes, reply_bytes))) return;
   RequestTrace trace = reply.trace ? *reply.trace : RequestTrace{};
   if (!reply.trace && exchange.waiting() == nullptr &&
       exchange.asked_at != std::chrono::steady_clock::time_point{}) {
     const Duration took = std::chrono::steady_clock::now() - exchange.asked_at;
     const bool has_timed_out = is_untraced && log.is_slow(took);  // a reply of the router has a trace by then
-    trace[exchange.is_forwarded ? Stage::forwarded : has_timed_out ? Stage::timeout : Stage::queue] = took;
+    trace[is_forwarded ? Stage::forwarded : has_timed_out ? Stage::timeout : Stage::queue] = took;
   }
   if (!log.is_slow(trace.total()) && !log.is_large(std::max(exchange.body_bytes, reply_bytes))) return;
   log.add(trace, exchange.body_bytes, reply_bytes, runtime::boot_now(), [&](SlowRequest& request) {

@@ -83,7 +83,8 @@ void CallStreams::catch_up(CallStream& stream) {
   // Calls that have been forwarded may have written, and would get an unknown outcome.
   for (const auto& call : stream.calls()) {
     const Held* held = call->held;
-    const bool has_left_loop = held != nullptr && call->exchange.is_forwarded && !held->is_paused;
+    const bool has_left_loop =
+        held != nullptr && call->exchange.forwarding.is_at_cluster() && !held->is_paused;
     if (call->exchange.has_writes() && !has_left_loop) abandon(*call);
   }
 }
@@ -211,10 +212,9 @@ void CallStreams::run(StreamCall& call) {
   Exchange& exchange = call.exchange;
   Held& held = connections_.add_call(call, exchange);
   call.held = &held;
-  if (!exchange.batch) return calls_.ask_node(held);
-  const Need need{&shared_.running, exchange.batch->transaction_bytes()};
+  const Need need{&shared_.running, exchange.batch ? exchange.batch->transaction_bytes() : 0};
   if (need.bytes == 0 || need.gate->reserve(exchange.running, exchange.sender, need.bytes))
-    return calls_.ask_cluster(held, slice_.now());
+    return calls_.ask(held, slice_.now());
   held.awaits = Wait::For::room;
   calls_.hold(held, slice_.now() + options_.queue_timeout);
   held.ticket = std::make_shared<RoomQueue::Ticket>(
@@ -226,7 +226,7 @@ void CallStreams::take_turn(StreamCall& call, Reservation share) {
   if (call.exchange.is_abandoned()) return finish(call);
   call.exchange.running = std::move(share);
   call.held->awaits = Wait::For::reply;
-  calls_.ask_cluster(*call.held, slice_.now());
+  calls_.ask(*call.held, slice_.now());
 }
 
 [[gnu::noinline]] void CallStreams::finish(StreamCall& call) {
@@ -274,7 +274,6 @@ void CallStreams::recycle(StreamCall& call) {
 void CallStreams::abandon(StreamCall& call) {
   call.deadline = Clock::time_point::max();
   if (call.exchange.is_abandoned() || !call.exchange.abandon() || call.held == nullptr) return;
-  if (call.held->is_paused) call.held->gives_up_at = {};
   if (call.held->awaits == Wait::For::room) connections_.await(*call.held, slice_.now());
 }
 
