@@ -72,8 +72,8 @@ class OpenCluster(ListsTest):
     def test_lists_and_actions(self):
         self.nodes = self.cluster()
         for check in (self.check_folders, self.check_queues_among_many_keys, self.check_jobs, self.check_a_long_queue, self.check_previews,
-                      self.check_dead_jobs, self.check_that_a_revival_ends, self.check_that_a_list_ends, self.check_the_pause, self.check_metrics,
-                      self.check_an_emptied_queue, self.check_retries, self.check_bad_input):
+                      self.check_large_dead_jobs, self.check_dead_jobs, self.check_that_a_revival_ends, self.check_that_a_list_ends, self.check_the_pause,
+                      self.check_metrics, self.check_an_emptied_queue, self.check_retries, self.check_bad_input):
             with self.subTest(check.__name__):
                 check()
 
@@ -127,6 +127,14 @@ class OpenCluster(ListsTest):
         for preview, value in (5, "éé"), (0, ""):
             jobs = [job for page in self.pages(f"/v1/jobs/large?preview={preview}") for job in page["items"]]
             self.assertEqual([(job["value"], job["size"]) for job in jobs], [(value, MIB)] * 3)
+
+    def check_large_dead_jobs(self) -> None:
+        """A page ends at its size in either order, and the next one begins with the first job that it has left."""
+        names = [job_name(number) for number in range(3)]
+        self.put({f"{base('heavy')}dead/{name}": "v" * MIB for name in names})
+        for query, order in ("", names), ("reverse=true", names[::-1]):
+            pages = self.pages(f"/v1/dead/heavy?{query}")
+            self.assertEqual([[job["id"] for job in page["items"]] for page in pages], [[name[17:]] for name in order])
 
     def check_dead_jobs(self):
         for method, field in ("POST", "revived"), ("DELETE", "deleted"):

@@ -15,7 +15,7 @@ dkv_library(dkv_http
     protocol/answer.cpp protocol/checksums.cpp protocol/chunked_body.cpp protocol/conditions.cpp protocol/head.cpp protocol/headers.cpp
     protocol/pages.cpp protocol/target.cpp protocol/websocket.cpp
     queues/job_api.cpp queues/job_by_id.cpp queues/job_item.cpp queues/job_moves.cpp queues/job_search.cpp queues/job_steps.cpp queues/queue_handlers.cpp
-    queues/dead_jobs.cpp queues/job_list.cpp queues/queue_list.cpp queues/queue_metrics.cpp queues/queue_request.cpp
+    queues/dead_jobs.cpp queues/job_finder.cpp queues/job_list.cpp queues/queue_list.cpp queues/queue_metrics.cpp queues/queue_request.cpp
     server/answer_writer.cpp server/call_queue.cpp server/compression.cpp server/connection.cpp server/connection_table.cpp server/event_loop.cpp
     server/call_stream/call_reader.cpp server/call_stream/call_stream.cpp server/call_stream/call_streams.cpp server/call_stream/lanes.cpp
     server/call_stream/reply_writer.cpp server/call_stream/stream_call.cpp server/call_stream/unfinished_messages.cpp
