@@ -27,6 +27,7 @@ dkv_program(distrikv
     data/key_commands.cpp data/key_reads.cpp data/leased_keys.cpp
     data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp data/range_snapshot.cpp
+    data/range_watch.cpp data/snapshot_entry.cpp data/snapshot_records.cpp
     data/export_failure.cpp data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
     restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/undo_receipts.cpp

@@ -8,7 +8,7 @@ import random
 import signal
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import distrikv
 from nodes import PATIENCE_S, Cluster, eventually
@@ -34,18 +34,20 @@ class Export(SystemTest):
         self.client.put_many(dict.fromkeys(keys, "100"))
         return keys
 
+    def transfers(self, keys: list[str]) -> contextlib.AbstractContextManager[None]:
+        return self.transactions(lambda choice: [distrikv.increment(key, 1 if index % 2 else -1) for index, key in enumerate(choice.sample(keys, 20))])
+
     @contextlib.contextmanager
-    def transfers(self, keys: list[str]) -> Iterator[None]:
+    def transactions(self, make: Callable[[random.Random], list[distrikv.Operation]]) -> Iterator[None]:
         stop, has_begun = threading.Event(), threading.Event()
 
-        def transfer(client: distrikv.Client, choice: random.Random) -> None:
+        def write(client: distrikv.Client, choice: random.Random) -> None:
             while not stop.is_set():
-                accounts = choice.sample(keys, 20)
-                client.execute_atomically([distrikv.increment(key, 1 if index % 2 else -1) for index, key in enumerate(accounts)])
+                client.execute_atomically(make(choice))
                 has_begun.set()
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            writers = [pool.submit(transfer, self.connect(), random.Random(seed)) for seed in range(2)]
+            writers = [pool.submit(write, self.connect(), random.Random(seed)) for seed in range(2)]
             try:
                 self.assertTrue(has_begun.wait(PATIENCE_S))
                 yield
@@ -80,6 +82,18 @@ class Export(SystemTest):
             with self.transfers(keys):
                 for selection in [prefix], [prefix, "--consistent"], ["--start", f"{prefix}0", "--end", f"{prefix}1"]:
                     self.assert_balanced(self.export(*selection), keys)
+
+    def test_a_key_that_is_renamed_meanwhile_is_exported_once(self) -> None:
+        """Its two names lie on different pages of the scan."""
+        def rename(choice: random.Random) -> list[distrikv.Operation]:
+            number, (old, new) = choice.randrange(MANY), choice.sample("ab", 2)
+            return [distrikv.delete(f"bank/{{tag}}/{old}{number:05}"), distrikv.put(f"bank/{{tag}}/{new}{number:05}", "100")]
+
+        self.open_accounts("bank/{tag}/a", MANY)
+        with self.transactions(rename):
+            for _ in range(3):
+                keys = [json.loads(line)["key"] for line in self.succeeds(self.export("bank/{tag}/")).splitlines()]
+                self.assertTrue(sorted(int(key[-5:]) for key in keys) == list(range(MANY)))
 
     def test_a_tag_needs_only_its_own_shard(self) -> None:
         prefix = next(f"bank/{{{tag}}}/" for tag in range(99) if self.nodes.http("a", "GET", f"/v1/kv/%7B{tag}%7D").headers["X-Shard"] == "s1")

@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <future>
+#include <string>
 #include <string_view>
 
 #include "gateway/cli/usage.hpp"
@@ -52,6 +53,19 @@ inline Result<void> for_each_page(Client& client, const ScanOptions& what,
 
 inline bool is_in_range(const ScanOptions& range, std::string_view key) {
   return key.starts_with(range.prefix) && key >= range.start && (range.end.empty() || key < range.end);
+}
+
+/// The longest prefix that all keys of the range have.
+inline std::string shared_prefix_of(const ScanOptions& range) {
+  const KeyRange keys = range_of(range);
+  if (keys.high.empty() || keys.empty()) return range.prefix;
+  std::string prefix = keys.low;
+  const auto covers_range = [&] {
+    const std::string end = behind_prefix(prefix);
+    return end.empty() || end >= keys.high;
+  };
+  while (prefix.size() > range.prefix.size() && !covers_range()) prefix.pop_back();
+  return prefix;
 }
 
 }  // namespace dkv::cli
