@@ -277,6 +277,14 @@ class Sessions(Case):
         self.session.save()
         self.assertEqual(hours_left(self.session.cache_key), 2)
 
+    def test_a_distant_expiry_is_not_taken_for_a_timestamp(self) -> None:
+        year = 365 * 24 * 3600
+        for session in (self.session, SessionStore(), DjangoStore()):
+            session.set_expiry(73 * year)
+            session.save()
+            self.assertEqual(hours_left(session.cache_key), 50 * 365 * 24)
+        self.assertRaises(ValueError, cache.set, "entry", 1, 73 * year)
+
     def test_a_save_does_not_undo_a_concurrent_logout(self) -> None:
         def log_out() -> int:
             SessionStore(self.key).flush()
