@@ -233,7 +233,7 @@ void CallStreams::take_turn(StreamCall& call, Reservation share) {
   CallStream& stream = *call.owner;
   Exchange& exchange = call.exchange;
   connections_.remove_call(*call.held);
-  Lanes::leave(call, exchange.has_reply() && is_served(exchange.reply()));
+  lanes_.leave(call, exchange.has_reply() && is_served(exchange.reply()), slice_.now());
   if (!exchange.has_reply()) {
     refuse(stream, call.id(), why_not_run(call));
     return recycle(call);

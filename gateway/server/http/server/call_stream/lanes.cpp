@@ -12,10 +12,12 @@ namespace {
 constexpr std::uint64_t kLanesPerBudget = 8;
 /// About 1,000 small calls: a quarter of what a client keeps open.
 constexpr std::uint64_t kMaxLaneBytes = std::uint64_t{7} << 18;
-/// A healthy shard runs thousands of calls in this time.
+/// With one share, a shard that commits in 100 ms would get only a few hundred large values a second.
+constexpr std::size_t kBusyShares = kLanesPerBudget / 2;
+/// A healthy shard answers within this time.
 constexpr std::chrono::seconds kLanePatience{1};
-/// For a lane that waits only for other lanes. HTTP repeats a refused batch for as long.
-constexpr std::chrono::seconds kWidePatience{4};
+/// For a lane that is busy, or waits only for other lanes. HTTP repeats a refused batch for as long.
+constexpr std::chrono::seconds kHealthyPatience{4};
 constexpr std::size_t kKeptLanes = 256;
 /// More than one, or a full lane for a dead shard and a healthy one would stop all batches for the latter.
 constexpr std::size_t kWideSharesPerShard = 2;
@@ -57,8 +59,8 @@ Lane& Lanes::find(const Name& name) {
   return lane;
 }
 
-bool Lanes::has_capacity(const Lane& lane) const {
-  if (lane.running_bytes >= share_bytes_) return false;
+bool Lanes::has_capacity(const Lane& lane, Clock::time_point now) const {
+  if (lane.running_bytes >= (now < lane.busy_until ? kBusyShares : 1) * share_bytes_) return false;
   if (lane.wide == nullptr) return true;
   for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1) {
     const auto shard = static_cast<std::size_t>(std::countr_zero(rest));
@@ -72,9 +74,9 @@ bool Lanes::reserve_waiting(Lane& lane, const StreamCall& call) const {
     gate_.budget()->note_refusal();
     return false;
   }
-  const std::size_t bytes = lane.waiting_memory.amount() + call.price;
+  const std::size_t bytes = lane.waiting_memory.amount() + call.waiting_price;
   if (!reserve_part(gate_, lane.waiting_memory, call.exchange.sender, bytes)) return false;
-  if (lane.wide != nullptr) lane.wide->waiting_bytes += call.price;
+  if (lane.wide != nullptr) lane.wide->waiting_bytes += call.waiting_price;
   return true;
 }
 
@@ -91,9 +93,10 @@ Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, bool ma
                           Clock::time_point now) {
   const Price price = price_of(request.operations);
   call.price = price.waiting + price.running;
+  call.waiting_price = call.price - 2 * price.payload;  // it has only one copy so far
   Lane& lane = find(name_of(call, request));
   call.lane = &lane;
-  if (lane.waiting.empty() && has_capacity(lane)) {
+  if (lane.waiting.empty() && has_capacity(lane, now)) {
     add_running(lane, call.price);
     return Entry::runs;
   }
@@ -104,9 +107,12 @@ Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, bool ma
   return Entry::waits;
 }
 
-void Lanes::leave(StreamCall& call, bool is_served) {
-  change_running(*call.lane, [&call](auto& sum) { sum -= call.price; });
-  if (is_served || call.lane->running_bytes == 0) call.lane->is_stuck = false;
+void Lanes::leave(StreamCall& call, bool is_served, Clock::time_point now) const {
+  Lane& lane = *call.lane;
+  if (is_served && lane.wide == nullptr && lane.running_bytes >= share_bytes_)
+    lane.busy_until = now + kLanePatience;
+  change_running(lane, [&call](auto& sum) { sum -= call.price; });
+  if (is_served || lane.running_bytes == 0) lane.is_stuck = false;
 }
 
 std::vector<Lanes::Released> Lanes::release(Clock::time_point now, bool ends) {
@@ -115,15 +121,15 @@ std::vector<Lanes::Released> Lanes::release(Clock::time_point now, bool ends) {
     for (; !lane->waiting.empty(); lane->waiting.pop_front()) {
       StreamCall& call = *lane->waiting.front();
       const bool is_wanted = !ends && !call.exchange.is_abandoned();
-      const bool runs = is_wanted && has_capacity(*lane);
+      const bool runs = is_wanted && has_capacity(*lane, now);
       if (is_wanted && !runs) {
-        const bool is_full = lane->running_bytes >= share_bytes_;
-        if (now < call.queued_at + (is_full ? kLanePatience : kWidePatience)) break;
-        lane->is_stuck = is_full;
+        const bool is_silent = lane->running_bytes >= share_bytes_ && now >= lane->busy_until;
+        if (now < call.queued_at + (is_silent ? kLanePatience : kHealthyPatience)) break;
+        lane->is_stuck = is_silent;
       }
       if (runs) add_running(*lane, call.price);
-      if (lane->wide != nullptr) lane->wide->waiting_bytes -= call.price;
-      lane->waiting_memory.remove(call.price);
+      if (lane->wide != nullptr) lane->wide->waiting_bytes -= call.waiting_price;
+      lane->waiting_memory.remove(call.waiting_price);
       released.push_back({&call, runs});
     }
   }

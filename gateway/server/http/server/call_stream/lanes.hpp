@@ -30,6 +30,7 @@ struct Lane {
   std::size_t running_bytes = 0;
   std::deque<StreamCall*> waiting;
   Reservation waiting_memory;
+  Clock::time_point busy_until;  // its shard has lately answered while it was full, so it may run more
   bool is_stuck = false;
 };
 
@@ -50,7 +51,7 @@ class Lanes {
   /// `request` has the call's operations. Without `may_wait`, it runs or is refused.
   Entry enter(StreamCall& call, const rpc::Request& request, bool may_wait, Clock::time_point now);
   /// For a call that has run. `is_served`: its shards have answered.
-  static void leave(StreamCall& call, bool is_served);
+  void leave(StreamCall& call, bool is_served, Clock::time_point now) const;
 
   bool has_waiting() const { return !queues_.empty(); }
   /// The calls that may run now, have been abandoned or have waited for too long, in order. With `ends`, all.
@@ -68,7 +69,7 @@ class Lanes {
   };
 
   Name name_of(const StreamCall& call, const rpc::Request& request) const;
-  bool has_capacity(const Lane& lane) const;
+  bool has_capacity(const Lane& lane, Clock::time_point now) const;
   bool reserve_waiting(Lane& lane, const StreamCall& call) const;
   Lane& find(const Name& name);
 

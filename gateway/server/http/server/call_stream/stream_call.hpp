@@ -38,6 +38,7 @@ class StreamCall {
   // Of Lanes:
   Lane* lane = nullptr;
   std::size_t price = 0;
+  std::size_t waiting_price = 0;
   Clock::time_point queued_at{};
   Held* held = nullptr;  // null until it runs
 
