@@ -155,10 +155,10 @@ std::size_t TextInput::find_joined_utf8() const {
   return at;
 }
 
-Error TextInput::wrong_encoding(std::string_view sign) const {
+Error TextInput::wrong_encoding(std::string_view sign) {
+  cause_ = fmt::format("the input is not {} text{}", encoding_, sign);
   return {Errc::bad_request,
-          fmt::format("the input is not {} text{}; {}. Import files that differ in encoding separately",
-                      encoding_, sign,
+          fmt::format("{}; {}. Import files that differ in encoding separately", cause_,
                       is_marked_ ? "its first bytes are a byte-order mark, which overrides --encoding"
                                  : "specify its --encoding, such as windows-1252 or UTF-16LE")};
 }

@@ -53,6 +53,8 @@ class TextInput : public std::streambuf {
   std::uint64_t line();
   /// Why it ended before the file did.
   const std::optional<Error>& problem() const { return problem_; }
+  /// Its message, without advice about the options of `import`. Requires a problem.
+  const std::string& cause() const { return cause_.empty() ? problem_.value().message : cause_; }
 
  protected:
   int_type underflow() override;
@@ -62,7 +64,7 @@ class TextInput : public std::streambuf {
   void read_into(std::string& buffer);
   void decompress();
   std::size_t find_joined_utf8() const;
-  Error wrong_encoding(std::string_view sign) const;
+  Error wrong_encoding(std::string_view sign);
   std::size_t convert();
 
   std::FILE* file_;
@@ -84,6 +86,7 @@ class TextInput : public std::streambuf {
   bool allows_cut_character_ = false;
   bool is_after_cr_ = false;  // of counted_
   std::optional<Error> problem_;
+  std::string cause_;  // empty unless the problem has advice
 };
 
 }  // namespace dkv::cli

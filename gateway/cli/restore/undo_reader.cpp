@@ -66,10 +66,8 @@ Result<bool> UndoReader::read_line() {
     text_.sgetn(line_.data() + line_.size() - size, static_cast<std::streamsize>(size));
   }
   if (!text_.problem()) return !line_.empty();
-  // What follows is advice for the options of `import`.
-  const std::string& problem = text_.problem()->message;
-  return Error{Errc::bad_request, "cannot read line " + std::to_string(line_number_) +
-                                      " of the undo file: " + problem.substr(0, problem.find(';'))};
+  return Error{Errc::bad_request,
+               "cannot read line " + std::to_string(line_number_) + " of the undo file: " + text_.cause()};
 }
 
 Result<void> UndoReader::read_entry() {
