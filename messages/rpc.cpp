@@ -373,7 +373,7 @@ void list_detail(auto& io, Is<Request> auto& m) {
     const bool has_fifth = fifth && required_by_fourth && (is_status || fourth);
     const std::size_t shared = detail_fields(m.whole, second, third, fourth && required_by_fourth, has_fifth,
                                              has_fifth && m.reads_format_8);
-    if (shared == 6 && is_status && m.with_conditions) return shared + 2;
+    if (shared == 6 && is_status && m.with_conditions) return shared + (m.with_explanations ? 3 : 2);
     return shared == 6 && seventh ? shared + 1 : shared;
   };
   const std::size_t count = io.varying_array(fields());
@@ -385,6 +385,7 @@ void list_detail(auto& io, Is<Request> auto& m) {
   if (count >= 6) io.elements(m.reads_format_8);
   if (count >= 7) io.elements(seventh);
   if (count >= 8) io.elements(m.with_conditions);
+  if (count >= 9) io.elements(m.with_explanations);
   io.require(count == fields());
 }
 

@@ -245,6 +245,8 @@ struct Request {
   bool with_problems = false;
   /// Of `slow`: the report is kProbeBytes of filler, which tests the network.
   bool is_probe = false;
+  /// Of the status: its problems have their `explanation`. Requires `with_conditions`. 0.9.0 refuses it.
+  bool with_explanations = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;

@@ -103,15 +103,18 @@ std::optional<OperationResult> refuse_attachment(const Operation& operation, boo
   return require_lease_memory(state, operation.ttl.ms);
 }
 
-std::string lease_memory_problem(const PrimaryState& state) {
+Explanation lease_memory_problem(const PrimaryState& state) {
   const LeaseIndex& index = state.copy.reserved().leases();
   const std::size_t limit = state.lease_memory_limit();
   if (index.bytes() == 0 || index.bytes() < limit - limit / 10) return {};
-  return std::to_string(index.leases()) + " leases and " + std::to_string(index.markers()) +
-         " attached keys use " + (index.bytes() < limit ? "over 90%" : "all") +
-         " of the memory for leases. At the limit, new ones are refused. If a program leaks them, stop it "
-         "and revoke them; otherwise raise --memory and --owed-replies. To see their owners, run: "
-         "distrikv lease list";
+  return {
+      .what = std::to_string(index.leases()) + " leases and " + std::to_string(index.markers()) +
+              " attached keys use " + (index.bytes() < limit ? "over 90%" : "all") +
+              " of the memory for leases",
+      .details = {"At the limit, new ones are refused"},
+      .advice = {
+          {"If a program leaks them, stop it and revoke them; otherwise raise --memory and --owed-replies"},
+          {"To see their owners, run:", {"lease", "list"}}}};
 }
 
 }  // namespace dkv

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "actors/execution/working_set.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -18,6 +19,6 @@ std::optional<OperationResult> refuse_attachment(const Operation& operation, boo
                                                  WorkingSet& records);
 
 /// For the status, with what to do. Empty unless leases have nearly used up their memory.
-std::string lease_memory_problem(const PrimaryState& state);
+Explanation lease_memory_problem(const PrimaryState& state);
 
 }  // namespace dkv

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/admin/lost_keepers.hpp"
+#include "messages/explanation.hpp"
 #include "messages/text/list_text.hpp"
 #include "topology/change.hpp"
 #include "topology/clock_version.hpp"
@@ -185,23 +185,25 @@ std::vector<NodeId> RegisterRebuilder::lost_majority(TimePoint now) const {
 
 std::optional<NodeCondition> RegisterRebuilder::problem(TimePoint now) const {
   if (refuses_bootstrap_) {
-    return NodeCondition{
-        .code = kNodeProblemCode,
-        .text =
-            "no data folder holds the cluster. If it exists, check that the volumes are mounted, and "
-            "start its other nodes. To form a new cluster, unless --existing-cluster forbids that, run for "
-            "each node: distrikvd --data DIR --init"};
+    return explained_condition(
+        kNodeProblemCode,
+        {.what = "no data folder holds the cluster",
+         .advice = {
+             {"If it exists, check that the volumes are mounted, and start its other nodes"},
+             {.text = "To form a new cluster, unless --existing-cluster forbids that, run for each node:",
+              .local_command = "distrikvd --data DIR --init"}}});
   }
   const std::vector<NodeId> lost = lost_majority(now);
   if (lost.empty()) return std::nullopt;
-  return NodeCondition{
-      .code = kKeepersLostCode,
-      .text =
-          std::string(kLostKeepers) + " (" + names_of(lost) +
-          "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
-          "mounted, and restart those nodes. Only if the folders are permanently lost" +
-          (remembered().is_rebuilt ? ", or if these are from before the last rebuild" : "") +
-          ", start all nodes and run: distrikv rebuild-keepers"};
+  const std::string or_older =
+      remembered().is_rebuilt ? ", or if these are from before the last rebuild" : "";
+  return explained_condition(
+      kKeepersLostCode,
+      {.what = "most keepers have started with empty or other data folders (" + names_of(lost) + ")",
+       .details = {"The remaining copies may be stale, so no shard gets a new primary"},
+       .advice = {{"Check that the volumes are mounted, and restart those nodes"},
+                  {"Only if the folders are permanently lost" + or_older + ", start all nodes and run:",
+                   {"rebuild-keepers"}}}});
 }
 
 bool RegisterRebuilder::answer_command(const ChangeLayout& message, const Address& from, TimePoint now,

@@ -6,6 +6,7 @@
 #include "actors/replica/replica_actor.hpp"
 #include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
+#include "messages/explanation.hpp"
 #include "topology/era.hpp"
 
 namespace dkv {
@@ -231,10 +232,10 @@ void Election::explain(const ReplicaActor& replica, MemberStatus& status) const 
   const bool is_listed = view_.is_registered_primary() || view_.is_in_sync(view_.self.node);
   if (shard.folders.empty() && shard.epoch != Epoch{} && replica.head() == Position{}) {
     compat::set_state(status, compat::State::empty);
-    status.problem = "this replica is empty, and no replica is known to be complete";
+    set_problem(status, {"this replica is empty, and no replica is known to be complete"});
   } else if (is_listed && !shard.folders.empty() && !view_.has_registered_folder()) {
     compat::set_state(status, compat::State::replaced);
-    status.problem = "this node's data folder was lost or replaced";
+    set_problem(status, {"this node's data folder was lost or replaced"});
   } else if (surveyor_.is_active()) {
     surveyor_.explain(status);
   } else {

@@ -4,6 +4,7 @@
 
 #include "actors/runtime/disk_faults.hpp"
 #include "messages/compat.hpp"
+#include "messages/explanation.hpp"
 #include "messages/text/list_text.hpp"
 
 namespace dkv {
@@ -16,17 +17,16 @@ void explain_health(const MemberCore& core, TimePoint now, MemberStatus& status)
   if (core.is_unreadable())
     compat::set_state(status, is_in_doubt ? compat::State::failed : compat::State::damaged);
   if (is_in_doubt) {
-    status.problem = problem;
+    set_problem(status, {problem});
     status.ready = status.ready && status.primary;
     return;
   }
-  if (!problem.empty()) join_to(status.problem, "; ", problem);
+  add_problem(status, {problem});
   core.repair.explain(core.has_successor(now), now, status);
 }
 
 /// Older clients read one sentence, which also has the clauses about the replicas.
 void join_problem_parts(MemberStatus& status) {
-  status.problem_parts->own = status.problem;
   for (const SickReplica& replica : status.problem_parts->replicas)
     join_to(status.problem, "; ", replica.text);
 }
@@ -37,7 +37,6 @@ MemberStatus member_status(const MemberCore& core, const OperatorCommands& comma
   MemberStatus status;
   if (core.primary) {
     status = core.primary->status(now);
-    status.problem_parts.emplace();
     if (core.is_leading()) core.in_sync->policy().explain(now, status);
   } else if (core.replica) {
     status = core.replica->status(now);
@@ -49,9 +48,8 @@ MemberStatus member_status(const MemberCore& core, const OperatorCommands& comma
     }
   } else {
     status.shard = core.view.self.shard;
-    status.problem_parts.emplace();
     compat::set_state(status, compat::State::starting);
-    if (core.view.shard == nullptr) status.problem = "waiting for a majority of the cluster's keepers";
+    if (core.view.shard == nullptr) set_problem(status, {"waiting for a majority of the cluster's keepers"});
   }
   explain_health(core, now, status);
   join_problem_parts(status);

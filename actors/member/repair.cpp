@@ -7,6 +7,7 @@
 #include "actors/member/source_check.hpp"
 #include "actors/replica/replica_actor.hpp"
 #include "messages/admin/repair.hpp"
+#include "messages/explanation.hpp"
 #include "topology/cut.hpp"
 
 namespace dkv {
@@ -19,6 +20,18 @@ constexpr Duration kCancellationShownFor = 5s;
 constexpr Duration kScrubWait = 600s;
 // Surveys number their queries from 1.
 constexpr std::uint64_t kHeadQuery = 0;
+
+std::vector<AdviceStep> salvage_steps(const ShardView& view) {
+  const ShardInfo& shard = *view.shard;
+  std::vector<std::string> replicas;
+  replicas.reserve(shard.replicas.size());
+  for (const NodeId node : shard.replicas) replicas.push_back(view.node_name(node));
+  std::vector<AdviceStep> steps{{"Start a node that has a sound copy"},
+                                {.text = "If there is none, stop the shard's nodes, and on the primary run:",
+                                 .local_command = salvage_command_line(shard.name, replicas)}};
+  if (!replicas.empty()) steps.push_back({salvage_placeholders(shard.name)});
+  return steps;
+}
 }  // namespace
 
 Result<void> Repair::request(Epoch epoch, bool overwrites, Effects& out) {
@@ -29,7 +42,7 @@ Result<void> Repair::request(Epoch epoch, bool overwrites, Effects& out) {
   if (is_wanted()) return {};
   view_.log(LogLevel::info, "an operator asked to rebuild this replica", out);
   requested_in_ = epoch;
-  cancellation_.clear();
+  cancellation_ = {};
   restart_checks();
   refused_in_ = {};
   return {};
@@ -192,19 +205,20 @@ void Repair::withdraw_from_node() {
 /// A copy without damage must not wait for ever, because its primary never hands over to it meanwhile.
 void Repair::review_request(TimePoint now, Effects& out) {
   const Epoch epoch = view_.shard->epoch;
-  const std::string reason = requested_in_ != epoch ? "the shard has entered a new epoch"
-                             : refused_in_ == epoch ? "the primary is damaged"
-                             : !lacks_room()        ? obstacle_.value_or(CopyHealth::Obstacle{}).text
-                             : ordered_in_ == epoch ? ""
-                                                    : room_advice();
-  if (reason.empty()) return;
-  is_cancelled_for_room_ = reason == room_advice();
+  const bool has_sound_source = requested_in_ == epoch && refused_in_ != epoch;
+  if (has_sound_source && lacks_room() && ordered_in_ == epoch) return;
+  Explanation reason = has_sound_source         ? explain_obstacle()
+                       : requested_in_ != epoch ? Explanation{"the shard has entered a new epoch"}
+                                                : Explanation{"the primary is damaged"};
+  if (reason.what.empty()) return;
+  is_cancelled_for_room_ = has_sound_source && lacks_room();
   requested_in_.reset();
   ordered_in_.reset();
   withdraw_from_node();
-  cancellation_ = "the requested repair was cancelled: " + reason;
+  reason.what.insert(0, "the requested repair was cancelled: ");
+  cancellation_ = std::move(reason);
   cancellation_shown_until_ = now + kCancellationShownFor;
-  view_.log(LogLevel::warning, cancellation_, out);
+  view_.log(LogLevel::warning, text_of(cancellation_), out);
 }
 
 void Repair::dispose(Disposal disposal, Effects& out) {
@@ -233,62 +247,73 @@ TimePoint Repair::wake_at() const {
 
 void Repair::explain(bool has_successor, TimePoint now, MemberStatus& status) const {
   CopyProblem& parts = *status.problem_parts;
-  const auto add_problem = [&](const std::string& text) {
-    status.problem = status.problem.empty() ? text : text + "; " + status.problem;
+  const auto put_first = [&](Explanation problem) {
+    set_problem(status, combined(std::move(problem), own_problem(status)));
   };
   if (!is_wanted()) {
-    if (cancellation_.empty() || now >= cancellation_shown_until_) return;
+    if (cancellation_.what.empty() || now >= cancellation_shown_until_) return;
     parts.lacks_room_for_repair = is_cancelled_for_room_;
-    return add_problem(cancellation_);
+    return put_first(cancellation_);
   }
   if (need_ != Need::none && !view_.health->is_damaged()) {
     if (ordered_in_) status.state = kAwaitingRepair;
-    if (need_ == Need::room) status.problem.clear();
-    return add_problem("this copy needs a snapshot. " + next_step(has_successor, parts));
+    if (need_ == Need::room) set_problem(status, {});
+    return put_first(with_next_step("this copy needs a snapshot", has_successor, parts));
   }
   status.damage = view_.health->damage();
   // A failed log or checkpoint has put the same text there.
-  if (!status.damage.empty() && status.problem.starts_with(status.damage)) status.problem.clear();
-  add_problem((status.damage.empty() ? "a repair was requested" : "this copy is damaged: " + status.damage) +
-              (view_.shard == nullptr ? "" : ". " + next_step(has_successor, parts)));
+  if (!status.damage.empty() && status.problem.starts_with(status.damage)) set_problem(status, {});
+  const std::string what =
+      status.damage.empty() ? "a repair was requested" : "this copy is damaged: " + status.damage;
+  put_first(view_.shard == nullptr ? Explanation{what} : with_next_step(what, has_successor, parts));
   if (status.primary) return;
   if (status.ready || status.damage.empty()) status.state = kAwaitingRepair;
   status.ready = false;
 }
 
-std::string Repair::room_advice() const {
-  const std::string& shard = view_.shard->name;
+/// Empty if nothing on this node prevents the rebuild.
+Explanation Repair::explain_obstacle() const {
+  if (!lacks_room()) {
+    const CopyHealth::Obstacle obstacle = obstacle_.value_or(CopyHealth::Obstacle{});
+    if (obstacle.advice.empty()) return {obstacle.text};
+    return {.what = obstacle.text, .advice = {{obstacle.advice}}};
+  }
   const bool may_be_unique = replacement().may_be_unique;
-  const bool awaits_replica = !may_be_unique && view_.shard->replicas.size() > 1;
-  return (obstacle_ ? obstacle_->text : std::string(kNoRoomForBoth) + ". Free some space") +
-         (awaits_replica ? ". Or wait for another replica to pass a scrub, and start its node if that is down"
-                         : "") +
-         (may_be_unique
-              ? ". Or save its folder elsewhere, because it may hold writes that the primary lacks, and run: "
-              : ". Or, to rely on the primary alone once that has passed a scrub, run: ") +
-         "distrikv verify " + shard + " --repair " + view_.node_name(view_.self.node) + " --overwrite";
+  Explanation lack{.what = obstacle_ && obstacle_->lacks_space ? obstacle_->text : kNoRoomForBoth,
+                   .advice = {{"Free some space"}}};
+  if (!may_be_unique && view_.shard->replicas.size() > 1)
+    lack.advice.push_back(
+        {"Or wait for another replica to pass a scrub, and start its node if that is down"});
+  lack.advice.push_back(
+      {may_be_unique
+           ? "Or save its folder elsewhere, because it may hold writes that the primary lacks, and run:"
+           : "Or, to rely on the primary alone once that has passed a scrub, run:",
+       {"verify", view_.shard->name, "--repair", view_.node_name(view_.self.node), "--overwrite"}});
+  return lack;
 }
 
-std::string Repair::next_step(bool has_successor, CopyProblem& parts) const {
+Explanation Repair::with_next_step(std::string what, bool has_successor, CopyProblem& parts) const {
   const ShardInfo& shard = *view_.shard;
-  std::vector<std::string> replicas;
-  replicas.reserve(shard.replicas.size());
-  for (const NodeId node : shard.replicas) replicas.push_back(view_.node_name(node));
-  const std::string salvage =
-      "so nothing is moved or deleted. Start a node that has a sound copy. If there is none, stop the "
-      "shard's nodes, and on the primary run: " +
-      salvage_advice(shard.name, replicas);
+  const auto next = [&](const std::string& step, std::vector<AdviceStep> advice = {}) {
+    return Explanation{std::move(what), {step}, std::move(advice)};
+  };
+  const auto stuck = [&](const std::string& cause) {
+    return next(cause + ", so nothing is moved or deleted", salvage_steps(view_));
+  };
   if (view_.is_registered_primary())
-    return has_successor ? "A replica is taking over" : "No sound replica is in sync, " + salvage;
+    return has_successor ? next("A replica is taking over") : stuck("No sound replica is in sync");
   const std::string& primary = view_.node_name(shard.primary);
   if (refused_in_ == shard.epoch && shard.epoch != Epoch{})
-    return "The primary " + primary + (need_ == Need::none ? " is damaged too, " : " is damaged, ") + salvage;
+    return stuck("The primary " + primary + (need_ == Need::none ? " is damaged too" : " is damaged"));
   parts.lacks_room_for_repair = lacks_room() && !is_leaving_ && ordered_in_ != shard.epoch;
   parts.is_repair_blocked =
       parts.lacks_room_for_repair || (!lacks_room() && obstacle_ && !obstacle_->text.empty());
-  if (parts.is_repair_blocked) return kNotRebuilt + (lacks_room() ? room_advice() : obstacle_->text);
-  if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
-  return "It will be rebuilt once the primary " + primary + " has scrubbed its own store";
+  if (parts.is_repair_blocked) {
+    const Explanation obstacle = explain_obstacle();
+    return next("It is not rebuilt: " + obstacle.what, obstacle.advice);
+  }
+  if (is_leaving_) return next("It is leaving the in-sync set, and will then be rebuilt");
+  return next("It will be rebuilt once the primary " + primary + " has scrubbed its own store");
 }
 
 }  // namespace dkv

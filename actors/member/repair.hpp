@@ -12,6 +12,7 @@
 #include "actors/member/last_copy.hpp"
 #include "actors/member/shard_view.hpp"
 #include "messages/admin/epoch_comparison.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -76,9 +77,9 @@ class Repair {
   void withdraw_from_node();
   void review_request(TimePoint now, Effects& out);
   void dispose(Disposal disposal, Effects& out);
-  std::string room_advice() const;
+  Explanation explain_obstacle() const;
   /// Notes in `parts` what blocks the repair.
-  std::string next_step(bool has_successor, CopyProblem& parts) const;
+  Explanation with_next_step(std::string what, bool has_successor, CopyProblem& parts) const;
 
   const ShardView& view_;
   std::optional<Epoch> requested_in_;
@@ -87,7 +88,7 @@ class Repair {
   TimePoint needed_since_{};
   TimePoint heartbeat_at_{};
   Epoch overwrite_in_;
-  std::string cancellation_;  // of the last request, for the status
+  Explanation cancellation_;  // of the last request, for the status
   TimePoint cancellation_shown_until_{};
   bool is_cancelled_for_room_ = false;
   bool is_damage_logged_ = false;

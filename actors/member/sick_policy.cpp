@@ -5,7 +5,7 @@
 
 #include "actors/member/in_sync_set.hpp"
 #include "actors/primary/primary_actor.hpp"
-#include "messages/text/list_text.hpp"
+#include "messages/explanation.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/spare_copy.hpp"
 
@@ -199,33 +199,35 @@ bool SickPolicy::is_worth_waiting_for(NodeId node, TimePoint now) const {
 }
 
 void SickPolicy::explain(TimePoint now, MemberStatus& status) const {
-  std::string& problem = status.problem;
-  const auto blame = [&](NodeId node, const char* reason, bool is_slow = false) {
+  const auto blame = [&](NodeId node, const char* reason, const char* advice = nullptr,
+                         bool is_slow = false) {
     const std::string& name = view_.node_name(node);
-    status.problem_parts->replicas.push_back({name, "node " + name + reason, is_slow});
+    Explanation explanation{"node " + name + reason};
+    if (advice != nullptr) explanation.advice.push_back({advice});
+    status.problem_parts->replicas.push_back({name, text_of(explanation), is_slow, explanation});
   };
   if (suspected_at_ && awaits_takeover(now)) {
-    problem = "it cannot send large packets, and waits for node " +
-              view_.node_name(view_.shard->in_sync.front()) +
-              " to take over. Start that node, or fix the MTU";
-    return;
+    return set_problem(status, {.what = "it cannot send large packets, and waits for node " +
+                                        view_.node_name(view_.shard->in_sync.front()) + " to take over",
+                                .advice = {{"Start that node, or fix the MTU"}}});
   }
   for (const auto& [node, replica] : replicas_) {
     if (!contains(view_.shard->replicas, node) || view_.is_in_sync(node) || in_sync_.is_stopping(node) ||
         now - replica.heard_at >= view_.timing.lease || !holds_back(node, now))
       continue;
     const peer::CopyCondition condition = condition_of(node, now);
-    blame(node,
-          condition.is_full ? " has a full disk, so writes do not wait for it. Free some space there"
-          : condition.is_low
-              ? " has a nearly full disk, so writes do not wait for it. Free some space there"
-              : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
-                "lasts, check its disk and its network",
-          !condition.is_full && !condition.is_low);
+    if (condition.is_full) {
+      blame(node, " has a full disk, so writes do not wait for it", "Free some space there");
+    } else if (condition.is_low) {
+      blame(node, " has a nearly full disk, so writes do not wait for it", "Free some space there");
+    } else {
+      blame(node, " has been slow or silent, so writes do not wait for it until it keeps pace",
+            "If this lasts, check its disk and its network", /*is_slow=*/true);
+    }
   }
   if (awaited_receiver_ && view_.is_in_sync(*awaited_receiver_)) {
-    join_to(problem, "; ",
-            "writes wait for a transfer over the slow link to node " + view_.node_name(*awaited_receiver_));
+    add_problem(status, {"writes wait for a transfer over the slow link to node " +
+                         view_.node_name(*awaited_receiver_)});
   }
   if (has_all_copies(*view_.shard)) return;
   for (const NodeId node : view_.shard->in_sync) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "messages/compat.hpp"
+#include "messages/explanation.hpp"
 #include "messages/text/list_text.hpp"
 #include "topology/last_moves.hpp"
 
@@ -77,8 +78,8 @@ void Surveyor::explain(MemberStatus& status) const {
     if (!survey_->has_told(node)) join_to(silent, ", ", view_.node_name(node));
   }
   compat::set_state(status, silent.empty() ? compat::State::contradicted : compat::State::comparing);
-  status.problem = silent.empty() ? "another copy has writes that this one lacks"
-                                  : "cannot become primary before comparing logs with: " + silent;
+  set_problem(status, {silent.empty() ? "another copy has writes that this one lacks"
+                                      : "cannot become primary before comparing logs with: " + silent});
 }
 
 }  // namespace dkv

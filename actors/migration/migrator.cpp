@@ -128,16 +128,16 @@ void Migrator::on_reply(const peer::SlotsReply& reply, TimePoint now, Effects& o
   }
 }
 
-std::string Migrator::problem(TimePoint now) const {
-  if (!cleaner_.problem().empty()) return cleaner_.problem();
+Explanation Migrator::problem(TimePoint now) const {
+  if (!cleaner_.problem().empty()) return {cleaner_.problem()};
   if (next_source_ == ShardId{} || now < had_room_at_ + kReportPauseAfter) return {};
   const NodeId node = node_without_room_(needed_bytes_);
   if (node == NodeId{}) return {};
   const bool is_volatile = state_.shard->store == StoreKind::memory;
-  return std::string("migration to this shard is paused: the ") + (is_volatile ? "memory" : "disk") +
-         " of node " + state_.topology->find_node(node)->name + " is nearly full. " +
-         (is_volatile ? "Raise --memory" : "Free some space") +
-         " there, or cancel the migration with `distrikv rebalance --stop`";
+  return {.what = std::string("migration to this shard is paused: the ") + (is_volatile ? "memory" : "disk") +
+                  " of node " + state_.topology->find_node(node)->name + " is nearly full",
+          .advice = {{std::string(is_volatile ? "Raise --memory" : "Free some space") +
+                      " there, or cancel the migration with `distrikv rebalance --stop`"}}};
 }
 
 }  // namespace dkv

@@ -13,6 +13,7 @@
 #include "actors/migration/migration_destination.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/migration/slot_cleaner.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -37,7 +38,7 @@ class Migrator {
   }
   MigrationDestination::Progress progress() const { return destination_.progress(); }
   /// Why a migration to this shard is paused, for the operator. Empty if it is not.
-  std::string problem(TimePoint now) const;
+  Explanation problem(TimePoint now) const;
 
  private:
   /// No slot has ever moved. If the register was rolled back, the copy may know better (N8).

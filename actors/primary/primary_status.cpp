@@ -2,7 +2,7 @@
 
 #include "actors/execution/lease_operations.hpp"
 #include "messages/compat.hpp"
-#include "messages/text/list_text.hpp"
+#include "messages/explanation.hpp"
 
 namespace dkv {
 
@@ -23,18 +23,19 @@ const char* phase_name(Authority::Phase phase) {
 
 /// Marks a serving primary as ready, or says why it is not.
 void report_availability(const PrimaryCore& core, MemberStatus& status) {
-  const auto not_ready = [&](const char* state, const std::string& problem) {
+  const auto not_ready = [&](const char* state, const Explanation& problem) {
     status.state = state;
-    if (status.problem.empty()) status.problem = problem;
+    if (status.problem.empty()) set_problem(status, problem);
   };
   if (core.authority.is_handing_over()) {
     return not_ready("handing_over",
-                     "handing over to a replica; requests are refused until the keepers confirm it");
+                     {"handing over to a replica; requests are refused until the keepers confirm it"});
   }
   if (!status.leased) {
-    return not_ready("no_lease",
-                     "no lease from an in-sync replica; requests wait until it responds or is dropped. If "
-                     "this lasts, check that a majority of the keepers is running");
+    return not_ready(
+        "no_lease",
+        {.what = "no lease from an in-sync replica; requests wait until it responds or is dropped",
+         .advice = {{"If this lasts, check that a majority of the keepers is running"}}});
   }
   auto refusal = core.commits.backpressure();
   if (!refusal) refusal = core.state.copy.room().refusal();
@@ -42,13 +43,12 @@ void report_availability(const PrimaryCore& core, MemberStatus& status) {
   status.ready = !refusal || refusal->code != Errc::corrupt;
   if (refusal && (refusal->code == Errc::disk_full || refusal->code == Errc::corrupt)) {
     compat::set_state(status, compat::State::read_only);
-    if (status.problem.empty()) status.problem = refusal->message;
+    if (status.problem.empty()) set_problem(status, {refusal->message});
     return;
   }
   if (!core.state.lacks_copies()) return;
   compat::set_state(status, compat::State::too_few_copies);
-  if (!status.problem.empty()) status.problem += "; ";
-  status.problem += "writes are refused: " + describe_shortage(*core.state.topology, *core.state.shard);
+  add_problem(status, {"writes are refused: " + describe_shortage(*core.state.topology, *core.state.shard)});
 }
 }  // namespace
 
@@ -66,14 +66,13 @@ MemberStatus primary_status(const PrimaryCore& core, const LogReaders& readers, 
   for (const std::string* problem :
        {&core.authority.failure(), &readers.problem(), &core.commits.log_problem(),
         &core.state.copy.checkpoints().failures().last.message, &remark}) {
-    if (status.problem.empty()) status.problem = *problem;
+    if (status.problem.empty()) set_problem(status, {*problem});
   }
   if (core.authority.may_serve()) {
     report_availability(core, status);
-    for (const std::string& paused :
-         {migrator.problem(now), core.migration.problem(), lease_memory_problem(core.state)}) {
-      if (!paused.empty()) join_to(status.problem, "; ", paused);
-    }
+    add_problem(status, migrator.problem(now));
+    add_problem(status, {core.migration.problem()});
+    add_problem(status, lease_memory_problem(core.state));
   }
   status.epoch = core.state.epoch;
   status.head = core.state.head.seq;

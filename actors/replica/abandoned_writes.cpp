@@ -86,7 +86,7 @@ void AbandonedWrites::send_records(TimePoint now, Effects& out) {
 
 void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now) {
   if (message.error) return fail(message.error->message, now);
-  problem_.clear();
+  problem_ = {};
   is_kept_ = step_ == Step::finishing;
   step_ = is_kept_ ? Step::idle : Step::due;
 }
@@ -94,8 +94,8 @@ void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now) {
 void AbandonedWrites::fail(const std::string& cause, TimePoint now) {
   step_ = Step::idle;
   retry_at_ = now + kSetAsideRetry;
-  problem_ = "cannot set aside writes that the primary may lack: " + cause +
-             ". Free disk space, or stop the node and move this shard's folder to another disk";
+  problem_ = {.what = "cannot set aside writes that the primary may lack: " + cause,
+              .advice = {{"Free disk space, or stop the node and move this shard's folder to another disk"}}};
 }
 
 }  // namespace dkv

@@ -10,6 +10,7 @@
 
 #include "actors/replica/parting.hpp"
 #include "actors/replica/replica_state.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -44,7 +45,7 @@ class AbandonedWrites {
   TimePoint retry_at() const { return retry_at_; }
   bool is_active() const { return step_ != Step::idle; }
   /// Why the last attempt failed, and what to do. Empty if it did not.
-  const std::string& problem() const { return problem_; }
+  const Explanation& problem() const { return problem_; }
 
  private:
   enum class Step : std::uint8_t { idle, due, writing_records, finishing };
@@ -64,7 +65,7 @@ class AbandonedWrites {
   std::string next_key_;
   Position log_after_;
   DiskWait disk_;
-  std::string problem_;
+  Explanation problem_;
   TimePoint retry_at_{};
 };
 

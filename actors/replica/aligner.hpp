@@ -35,7 +35,7 @@ class Aligner {
   /// prepare_to_lead() has failed, and may be repeated at wake_at().
   bool awaits_set_aside() const { return awaits_set_aside_; }
   /// Empty, or why writes could not be set aside.
-  const std::string& problem() const { return abandoned_.problem(); }
+  const Explanation& problem() const { return abandoned_.problem(); }
 
  private:
   void find_common(std::vector<EpochRange> theirs, Effects& out);

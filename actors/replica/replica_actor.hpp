@@ -63,7 +63,7 @@ class ReplicaActor : public Actor {
   bool needs_replacement() const { return snapshots_.would_overwrite(); }
   /// D7: from now on only the primary of `epoch` may overwrite it, or none if that is 0.
   void limit_overwrite_to(Epoch epoch) { snapshots_.limit_overwrite_to(epoch); }
-  bool is_paused_for_room(TimePoint now) const { return !core_.space.problem(now).empty(); }
+  bool is_paused_for_room(TimePoint now) const { return !core_.space.problem(now).what.empty(); }
   Position copied_upto() const { return core_.state.snapshot.progress().until; }
   /// R23: it knows events to be committed that its primary lacks.
   bool is_contradicted() const {

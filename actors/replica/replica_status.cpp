@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "messages/compat.hpp"
+#include "messages/explanation.hpp"
 
 namespace dkv {
 
@@ -35,19 +36,20 @@ MemberStatus replica_status(const ReplicaCore& core, const LogFollower& follower
   if (core.state.topology) status.shard_name = core.state.shard().name;
   status.ready = is_caught_up(core, now);
   status.problem_parts = CopyProblem{
-      .cannot_set_aside = core.state.phase == ReplicaPhase::diverged && !aligner.problem().empty(),
+      .cannot_set_aside = core.state.phase == ReplicaPhase::diverged && !aligner.problem().what.empty(),
       .hears_no_primary =
           core.state.is_following() && (!core.upstream.heard_at || is_upstream_silent(core.upstream, now))};
-  status.problem = !core.state.problem.empty()   ? core.state.problem
-                   : !core.log.problem().empty() ? core.log.problem()
-                                                 : core.state.copy.checkpoints().failures().last.message;
+  set_problem(status,
+              {!core.state.problem.empty()   ? core.state.problem
+               : !core.log.problem().empty() ? core.log.problem()
+                                             : core.state.copy.checkpoints().failures().last.message});
   switch (core.state.phase) {
     case ReplicaPhase::waiting:
       compat::set_state(status, compat::State::starting);
       break;
     case ReplicaPhase::opening:
       compat::set_state(status, compat::State::recovering);
-      if (status.problem.empty()) status.problem = recovery.text();
+      if (status.problem.empty()) set_problem(status, {recovery.text()});
       break;
     case ReplicaPhase::following:
       status.state = status.ready ? "following" : compat::kCatchingUp;
@@ -59,7 +61,7 @@ MemberStatus replica_status(const ReplicaCore& core, const LogFollower& follower
       break;
     case ReplicaPhase::diverged:
       status.state = "diverged";
-      if (!aligner.problem().empty()) status.problem = aligner.problem();
+      if (!aligner.problem().what.empty()) set_problem(status, aligner.problem());
       break;
     case ReplicaPhase::failed:
       compat::set_state(status, compat::State::failed);
@@ -70,13 +72,14 @@ MemberStatus replica_status(const ReplicaCore& core, const LogFollower& follower
     compat::set_state(status, compat::State::copying);
     status.copied_records = core.state.snapshot.progress().records;
     status.copied_bytes = core.state.snapshot.progress().bytes;
-    if (!core.state.snapshot.problem().empty()) status.problem = core.state.snapshot.problem();
+    if (!core.state.snapshot.problem().empty()) set_problem(status, {core.state.snapshot.problem()});
   }
-  if (auto paused = core.space.problem(now); core.state.is_following() && !paused.empty())
-    status.problem = std::move(paused);
+  if (auto paused = core.space.problem(now); core.state.is_following() && !paused.what.empty())
+    set_problem(status, std::move(paused));
   if (core.state.is_following() && is_upstream_silent(core.upstream, now)) {
     status.state = "primary_silent";
-    status.problem = "no heartbeat from the primary for more than a second; check that its node is running";
+    set_problem(status,
+                {"no heartbeat from the primary for more than a second; check that its node is running"});
   }
   status.is_volatile = core.state.is_volatile();
   // While no history is chosen, the copy's own epoch shows an operator which one it has.

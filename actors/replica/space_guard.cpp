@@ -147,16 +147,17 @@ bool SpaceGuard::read_ahead(const peer::PullReply& reply, TimePoint now) {
          (is_checkpointed() || state_.copy.room().is_full());
 }
 
-std::string SpaceGuard::problem(TimePoint now) const {
+Explanation SpaceGuard::problem(TimePoint now) const {
   const auto lasts = [&](const auto& pause) { return pause && now >= pause->since + kLastingPause; };
   if (!lasts(log_pause_) && !lasts(chunk_pause_)) return {};
   const NodeInfo* node = state_.topology->find_node(state_.self.node);
   if (node == nullptr) return {};
-  const std::string cause = state_.is_volatile() ? "the memory for volatile shards is full. Raise --memory"
-                                                 : "the disk is nearly full. Free some space";
-  return "catching up is paused: " + cause +
-         " there, or remove this replica with `distrikv shard remove-copy " + state_.shard().name + " " +
-         node->name + "`";
+  const bool is_volatile = state_.is_volatile();
+  return {.what = is_volatile ? "catching up is paused: the memory for volatile shards is full"
+                              : "catching up is paused: the disk is nearly full",
+          .advice = {{std::string(is_volatile ? "Raise --memory" : "Free some space") +
+                      " there, or remove this replica with `distrikv shard remove-copy " +
+                      state_.shard().name + " " + node->name + "`"}}};
 }
 
 }  // namespace dkv

@@ -10,6 +10,7 @@
 #include "actors/replica/backlog.hpp"
 #include "actors/replica/replica_log.hpp"
 #include "actors/replica/snapshot_remainder.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -38,7 +39,7 @@ class SpaceGuard {
   /// Takes a successful reply that it awaits. True if only a snapshot can end the pause.
   bool read_ahead(const peer::PullReply& reply, TimePoint now);
   /// Empty, or why catching up is paused.
-  std::string problem(TimePoint now) const;
+  Explanation problem(TimePoint now) const;
 
  private:
   struct Pause {

@@ -5,6 +5,7 @@
 
 #include "actors/reply.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/explanation.hpp"
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
@@ -416,6 +417,7 @@ void RouterActor::handle(RegisterReport message, Effects& out) {
 void RouterActor::finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out) {
   StatusGathering& done = gathering->second;
   if (--done.open_parts > 0) return;
+  if (!done.call->request.with_explanations) remove_explanations(done.status);
   reply(std::move(done.call), std::move(done.status), out);
   status_gatherings_.erase(gathering);
 }

@@ -33,6 +33,7 @@ class CopyHealth {
   struct Obstacle {
     std::string text{};        // empty: it can
     bool lacks_space = false;  // for a second copy
+    std::string advice{};      // a sentence; empty if it lacks space
     bool operator==(const Obstacle&) const = default;
   };
 

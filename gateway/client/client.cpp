@@ -72,6 +72,26 @@ std::vector<Result<Body>> ask_all(client::Dispatcher& dispatcher, std::span<cons
     bodies.push_back(body_of<Body>(std::move(answer)));
   return bodies;
 }
+
+/// Asks for explanations too. The nodes of 0.9.0 refuse that, and are asked again without.
+std::vector<Result<NodeStatus>> explained_statuses(client::Dispatcher& dispatcher,
+                                                   std::span<const std::string> endpoints,
+                                                   rpc::Request request, std::chrono::milliseconds timeout) {
+  request.with_explanations = true;
+  auto statuses = ask_all<NodeStatus>(dispatcher, endpoints, request, timeout);
+  const auto is_refused = [](const auto& status) { return !status && status.error().code == Errc::bad_request; };
+  std::vector<std::string> older;
+  for (std::size_t i = 0; i < statuses.size(); ++i) {
+    if (is_refused(statuses[i])) older.push_back(endpoints[i]);
+  }
+  if (older.empty()) return statuses;
+  request.with_explanations = false;
+  auto plain = ask_all<NodeStatus>(dispatcher, older, request, timeout);
+  for (auto next = plain.begin(); auto& status : statuses) {
+    if (is_refused(status)) status = std::move(*next++);
+  }
+  return statuses;
+}
 }  // namespace
 
 Client::Client(ClientOptions options)
@@ -301,12 +321,12 @@ std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endp
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::string> endpoints) {
-  return ask_all<NodeStatus>(dispatcher(), endpoints, status_request(true, false, true), deadline_);
+  return explained_statuses(dispatcher(), endpoints, status_request(true, false, true), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
-  return ask_all<NodeStatus>(dispatcher(), endpoints,
-                             status_request(true, true, true, dispatcher().has_credentials()), deadline_);
+  return explained_statuses(dispatcher(), endpoints,
+                            status_request(true, true, true, dispatcher().has_credentials()), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::quotas(std::span<const std::string> endpoints) {

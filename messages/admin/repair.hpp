@@ -12,16 +12,10 @@ namespace dkv {
 /// CopyPart::opening until it has passed a scrub. Releases before 0.3.0 ignore the flag.
 inline constexpr std::uint64_t kAsksForScrub = std::uint64_t{1} << 61;
 
-/// In NodeStatus::problems, before the path of a folder that only an operator deletes. The node is healthy.
-inline constexpr std::string_view kKeptFolder = "old files are kept in ";
-
 /// As MemberStatus::state: the replica will be rebuilt once its primary has passed a scrub.
 inline constexpr std::string_view kAwaitingRepair = "awaiting_repair";
 
-/// In MemberStatus::problem, before what prevents the repair.
-inline constexpr const char* kNotRebuilt = "It is not rebuilt: ";
-
-/// How that text begins if the old files and their replacement do not both fit.
+/// For people: the old files and their replacement do not both fit.
 inline constexpr const char* kNoRoomForBoth = "the disk has no room for a second copy";
 
 /// The command that saves a shard whose copies are all damaged. `others` are the nodes with its other copies.
@@ -33,11 +27,15 @@ inline std::string salvage_command_line(const std::string& shard, const std::vec
   return command;
 }
 
-/// Explains that command's placeholders, if it has any. It follows a sentence without a full stop.
-inline std::string salvage_explanation(const std::string& shard, const std::vector<std::string>& others) {
-  if (others.empty()) return "";
-  return ". Each COPY_OF is that node's data folder, or just shard-" + shard +
+/// Explains the placeholders that this command has if there are other copies.
+inline std::string salvage_placeholders(const std::string& shard) {
+  return "Each COPY_OF is that node's data folder, or just shard-" + shard +
          " from it, copied to this machine. Stop this machine's node last, and start it first";
+}
+
+/// The same, if there are any. It follows a sentence without a full stop.
+inline std::string salvage_explanation(const std::string& shard, const std::vector<std::string>& others) {
+  return others.empty() ? "" : ". " + salvage_placeholders(shard);
 }
 
 inline std::string salvage_advice(const std::string& shard, const std::vector<std::string>& others) {

@@ -104,18 +104,37 @@ void list_fields(auto& io, Is<SecurityStatus> auto& m) {
   if (count == 6) io.elements(present(m.trust));
 }
 
+void list_fields(auto& io, Is<AdviceStep> auto& m) {
+  io(text_of_at_most(m.text, kMaxRequestBytes), texts_of_at_most(m.arguments, kAnyCount, kMaxWireNameBytes),
+     text_of_at_most(m.local_command, kMaxRequestBytes));
+}
+
+void list_fields(auto& io, Is<Explanation> auto& m) {
+  io(text_of_at_most(m.what, kMaxRequestBytes), texts_of_at_most(m.details, kAnyCount, kMaxRequestBytes),
+     at_most(m.advice, kAnyCount));
+}
+
+/// An array of `fields`, and then the explanation if there is one.
+void list_explained(auto& io, auto& explanation, auto&&... fields) {
+  constexpr std::size_t kCount = sizeof...(fields);
+  const std::size_t count = io.varying_array(explanation ? kCount + 1 : kCount);
+  io.require(count == kCount || count == kCount + 1);
+  io.elements(fields...);
+  if (count > kCount) io.elements(present(explanation));
+}
+
 void list_fields(auto& io, Is<NodeCondition> auto& m) {
-  io(wire_name(m.code), wire_name(m.shard), text_of_at_most(m.subject, kMaxRequestBytes),
-     text_of_at_most(m.text, kMaxRequestBytes));
+  list_explained(io, m.explanation, wire_name(m.code), wire_name(m.shard),
+                 text_of_at_most(m.subject, kMaxRequestBytes), text_of_at_most(m.text, kMaxRequestBytes));
 }
 
 void list_fields(auto& io, Is<SickReplica> auto& m) {
-  io(wire_name(m.node), text_of_at_most(m.text, kMaxRequestBytes), m.is_slow);
+  list_explained(io, m.explanation, wire_name(m.node), text_of_at_most(m.text, kMaxRequestBytes), m.is_slow);
 }
 
 void list_fields(auto& io, Is<CopyProblem> auto& m) {
-  io(text_of_at_most(m.own, kMaxRequestBytes), at_most(m.replicas, kAnyCount), m.is_repair_blocked,
-     m.lacks_room_for_repair, m.cannot_set_aside, m.hears_no_primary);
+  list_explained(io, m.explanation, text_of_at_most(m.own, kMaxRequestBytes), at_most(m.replicas, kAnyCount),
+                 m.is_repair_blocked, m.lacks_room_for_repair, m.cannot_set_aside, m.hears_no_primary);
 }
 
 void list_fields(auto& io, Is<NodeStatus> auto& m) {

@@ -409,6 +409,23 @@ TEST(Rpc, AStatusHasItsConditionsOnlyOnRequest) {
   EXPECT_EQ(decoded(), status);
 }
 
+TEST(Rpc, AStatusCarriesTheExplanationsThatItHas) {
+  const std::string asks = test::from_hex("96010359000099c3c2c3c2c3c3c2c3c3");
+  const auto request = decode_request(asks);
+  EXPECT_TRUE(request.value().with_explanations);
+  EXPECT_EQ(rpc::encode(*request), asks);
+
+  const Explanation parts{"what", {"detail"}, {{"Run:", {"lease", "list"}}, {"Or run:", {}, "ls"}}};
+  NodeStatus status;
+  status.security.emplace();
+  status.disk.emplace();
+  status.healing.emplace();
+  status.members.emplace_back().problem_parts =
+      CopyProblem{.replicas = {{.node = "b", .text = "text", .explanation = parts}}, .explanation = parts};
+  status.conditions = std::vector<NodeCondition>{{.code = "node_problem", .explanation = parts}, {"disk_full"}};
+  EXPECT_EQ(std::get<NodeStatus>(rpc::decode_reply(rpc::encode(rpc::Reply{1, status}), {}).value().body), status);
+}
+
 TEST(RpcReply, PeeksTheIdInWhicheverFormItIs) {
   for (const std::string& id : {"\x05"s, "\xcc\x05"s, "\xcf\0\0\0\0\0\0\0\x05"s, "\xd0\x05"s, "\xd1\0\x05"s,
                                 "\xd3\0\0\0\0\0\0\0\x05"s}) {

@@ -1,8 +1,10 @@
 """The upgrade from the last release rolls, and rolls back, while its clients and its CLI work."""
 
 import json
+import pathlib
 import shutil
 import subprocess
+from typing import Any
 
 from chart_machines import key_of_each
 from nodes import PATIENCE_S, PROGRAMS, eventually
@@ -112,3 +114,44 @@ class LastRelease(RollingTest):
         self.succeeds(subprocess.run(["node", "--input-type=module", "--eval", TYPESCRIPT_USER, f"http://{cluster.hosts['a']}:8080", *keys],
                                      cwd=cluster.folder, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False))
         self.assertEqual([client.get(key) for key in keys], [b"python ts"] * 3)
+
+
+class Conditions(RollingTest):
+    """The last release sends and reads a problem as one text, and this one as parts."""
+
+    def expect_both_clis_to_report(self, programs: pathlib.Path) -> None:
+        def expect(code: str, advice: list[tuple[str, str, str]]) -> None:
+            """Each step of the advice is the start of its text, the start of its command, and its risk."""
+            def findings() -> list[Any]:
+                report = json.loads(cluster.cli("status", "--json", "--timeout=2", through=["a"]).stdout or "{}")
+                return [one for one in report.get("findings", [])
+                        if any(action["text"].startswith(advice[0][0]) for action in one["actions"]) and code in ("", one["code"])]
+
+            for cluster.programs in PROGRAMS, self.released:
+                actions = eventually(findings, f"{cluster.programs} advises: {advice[0][0]}")[0]["actions"]
+                for text, command, risk in advice:
+                    [action] = (one for one in actions if one["text"].startswith(text))
+                    self.assertEqual((action["command"][:len(command) or None], action["risk"]), (command, risk))
+            cluster.programs = programs
+
+        cluster = self.cluster({"s1": "abc"}, start=False)
+        cluster.programs = programs
+        cluster.start("a", "b", "c")
+        cluster.wait_healthy()
+        cluster.stop("c")
+        (cluster.data("c") / "damaged-old").mkdir()
+        cluster.start("c")
+        expect("old_files_kept", [("Delete the folder", "distrikv export --data ", "none")])
+        cluster.wait_for_successors("a")
+        cluster.kill("b", "c")
+        expect("", [("If this lasts, check that a majority of the keepers", "", "none")])
+        for node in "bc":
+            cluster.wipe(node)
+        cluster.start("b", "c")
+        expect("keepers_lost", [("Check that the volumes", "", "none"), ("Only if the folders", "distrikv rebuild-keepers", "data_loss")])
+
+    def test_both_clis_report_the_conditions_of_new_nodes(self) -> None:
+        self.expect_both_clis_to_report(PROGRAMS)
+
+    def test_both_clis_report_the_conditions_of_released_nodes(self) -> None:
+        self.expect_both_clis_to_report(self.released)

@@ -140,7 +140,7 @@ Result<int> report_new_primary(const GlobalOptions& options, const Attempt& atte
 /// Empty, or why no node may be given up: the register would go on twice.
 std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
   if (view.silent_nodes().empty()) {
-    if (const auto lost = find_lost_keepers(view)) return lost->problem;
+    if (const auto lost = find_lost_keepers(view)) return lost->problem.text;
     return "all nodes are reachable, so none can be given up. The keepers recover within seconds if the "
            "nodes can reach each other's peer ports";
   }

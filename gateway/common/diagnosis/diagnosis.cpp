@@ -42,7 +42,7 @@ void add_reported_problems(const ClusterView& view, Diagnosis& diagnosis) {
 void add_problems(const ClusterView& view, Diagnosis& diagnosis) {
   // The other findings follow from this one, and their advice would mislead.
   if (const auto lost = find_lost_keepers(view); lost && view.silent_nodes().empty())
-    return diagnosis.add(finding_from(NodeCondition{.code = kKeepersLostCode, .text = lost->problem}));
+    return diagnosis.add(finding_from(lost->problem));
   add_damage_findings(view, diagnosis);
   add_node_findings(view, diagnosis);
   add_reported_problems(view, diagnosis);

@@ -33,7 +33,7 @@ Result<bool> needs_keeper_rebuild(const ClusterView& view, const std::vector<Nod
   const bool most_vote = 2 * view.missing_keepers().size() < keepers.size();
   // A running keeper that does not even reach itself has lost its folder, or has only just started.
   if (const auto empty = lost.empty() ? find_lost_keepers(view) : std::nullopt)
-    return Error{Errc::unavailable, empty->problem};
+    return Error{Errc::unavailable, empty->problem.text};
   if (lost.empty() || most_vote || (most_run && !has_waited))
     return Error{Errc::unavailable, "most keepers run, but they have no majority: see distrikv status"};
   return true;

@@ -11,12 +11,13 @@
 #include "gateway/common/folder/copy_markers.hpp"
 #include "gateway/server/node/repair/repairs.hpp"
 #include "gateway/text/escaping.hpp"
-#include "messages/admin/repair.hpp"
+#include "messages/explanation.hpp"
 
 namespace dkv {
 
 namespace {
 
+constexpr const char* kKeptFolder = "old files are kept in ";
 constexpr const char* kPrecaution =
     "This is only a precaution, unless it follows a forced command, a repair, a salvage or a rollback";
 
@@ -55,35 +56,36 @@ std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& dat
   return folders;
 }
 
+/// `reader` is the command that reads `path`, which is its last argument.
+NodeCondition old_data_problem(FindingCode code, Explanation problem, const std::filesystem::path& path,
+                               const char* cleanup, const std::string& reader) {
+  problem.advice = {{cleanup},
+                    {.text = "To read it, run on that node:",
+                     .local_command = reader + " " + quoted_for_shell(path.string())}};
+  return explained_condition(std::string(name_of(code)), std::move(problem), path.string());
+}
+
 NodeCondition set_aside_file_problem(const std::filesystem::path& file) {
   const bool is_kept = file.string().ends_with(kPrecautionSuffix);
-  const std::string what =
-      is_kept ? std::string(kKeptFolder) + file.string() + ". " + kPrecaution
-              : "a shard continued without writes that may have been acknowledged, and they were set aside";
-  return {.code = std::string(name_of(is_kept ? FindingCode::old_files_kept : FindingCode::writes_set_aside)),
-          .subject = file.string(),
-          .text = what +
-                  ". Delete the file once you have what you need. To read it, run on that node: distrikv "
-                  "export-set-aside " +
-                  quoted_for_shell(file.string())};
+  const Explanation kept{kKeptFolder + file.string(), {kPrecaution}};
+  const Explanation lost{
+      "a shard continued without writes that may have been acknowledged, and they were set aside"};
+  return old_data_problem(is_kept ? FindingCode::old_files_kept : FindingCode::writes_set_aside,
+                          is_kept ? kept : lost, file, "Delete the file once you have what you need",
+                          "distrikv export-set-aside");
 }
 
 NodeCondition kept_folder_problem(const std::filesystem::path& folder) {
   std::error_code code;
   const bool has_diverged = std::filesystem::exists(folder / kDivergedFile, code);
-  const std::string what =
-      has_diverged
-          ? "a removed copy has another history than the cluster, as after a rollback of machines. Keys "
-            "may be missing that only this copy has"
-          : std::string(kKeptFolder) + folder.string() + ". They may hold records that the cluster lacks" +
-                (is_precaution(folder) ? std::string(". ") + kPrecaution : "");
-  return {.code = std::string(
-              name_of(has_diverged ? FindingCode::writes_set_aside : FindingCode::old_files_kept)),
-          .subject = folder.string(),
-          .text = what +
-                  ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
-                  "export --data " +
-                  quoted_for_shell(folder.string())};
+  Explanation kept{kKeptFolder + folder.string(), {"They may hold records that the cluster lacks"}};
+  if (is_precaution(folder)) kept.details.emplace_back(kPrecaution);
+  const Explanation diverged{
+      "a removed copy has another history than the cluster, as after a rollback of machines",
+      {"Keys may be missing that only this copy has"}};
+  return old_data_problem(has_diverged ? FindingCode::writes_set_aside : FindingCode::old_files_kept,
+                          has_diverged ? diverged : kept, folder,
+                          "Delete the folder when you no longer need it", "distrikv export --data");
 }
 
 }  // namespace

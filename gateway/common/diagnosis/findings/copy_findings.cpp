@@ -32,7 +32,7 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
   const CopyProblem reported = problem_of(copy);
   const std::string& problem = reported.own;
   if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
-  Finding finding = finding_from(FindingCode::copy_problem, problem,
+  Finding finding = finding_from(FindingCode::copy_problem, reported,
                                  reported.lacks_room_for_repair ? Risk::data_loss : Risk::none);
   finding.what.insert(0, ": ");
   if (is_read_only(copy)) {
@@ -172,18 +172,16 @@ std::string describe_service(ShardService service, std::size_t in_sync, std::siz
 }  // namespace
 
 Findings exclusion_symptoms(const ClusterView& view, const std::string& node, const Diagnosis& diagnosis) {
-  std::map<std::string, bool> reasons;  // whether it is slow, by the text
+  std::map<std::string, SickReplica> reasons;  // by their text, so that each is shown once
   for (const ShardInfo& shard : view.topology->shards) {
     const MemberStatus* primary = view.member(shard.primary, shard.id);
     if (primary == nullptr || has_bad_link(diagnosis, view.name_of(shard.primary))) continue;
     const SickReplica reason = problem_of(*primary).about(node);
-    reasons.emplace(reason.text, reason.is_slow);
+    reasons.emplace(reason.text, reason);
   }
   Findings symptoms;
-  for (const auto& [reason, is_slow] : reasons) {
-    if (reason.empty()) continue;
-    symptoms.push_back(is_slow ? slow_replica_symptom(node)
-                               : finding_from(FindingCode::replica_sick, reason + "."));
+  for (const auto& [text, reason] : reasons) {
+    if (!text.empty()) symptoms.push_back(reason.is_slow ? slow_replica_symptom(node) : finding_from(reason));
   }
   return symptoms;
 }

@@ -8,7 +8,7 @@ std::optional<LostKeepers> find_lost_keepers(const ClusterView& view) {
   for (const Answer& answer : view.answers) {
     if (!answer.status) continue;
     for (const NodeCondition& problem : node_problems_of(*answer.status)) {
-      if (problem.code == kKeepersLostCode) return LostKeepers{answer.node, problem.text};
+      if (problem.code == kKeepersLostCode) return LostKeepers{answer.node, problem};
     }
   }
   return std::nullopt;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <optional>
-#include <string>
 
 #include "gateway/common/diagnosis/cluster_view.hpp"
 
@@ -10,7 +9,7 @@ namespace dkv {
 
 struct LostKeepers {
   const NodeInfo* reporter;  // points into the view
-  std::string problem;       // names the keepers, and says what to do
+  NodeCondition problem;     // names the keepers, and says what to do
 };
 
 /// The report of the first node that waits. Nothing if none does.

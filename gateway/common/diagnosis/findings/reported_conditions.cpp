@@ -1,38 +1,34 @@
 #include "gateway/common/diagnosis/findings/reported_conditions.hpp"
 
 #include <algorithm>
-#include <array>
-#include <iterator>
-#include <set>
-#include <sstream>
 #include <utility>
+
+#include "gateway/common/diagnosis/findings/texts_of_0_9_0.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// Each keeps its period.
-std::vector<std::string> split_into_sentences(const std::string& text) {
-  std::vector<std::string> sentences;
-  for (std::size_t at = 0; at < text.size();) {
-    const std::size_t end = std::min(text.find(". ", at), text.size());
-    sentences.push_back(text.substr(at, end - at + 1));
-    at = end + 2;
+Explanation parts_of(const std::optional<Explanation>& sent, const std::string& text) {
+  return sent ? *sent : parse_problem_of_0_9_0(text);
+}
+
+/// Ends each sentence with a period, except the last. A node's text ends in the same way.
+Finding lay_out(FindingCode code, const Explanation& parts, Risk risk) {
+  std::size_t left = 1 + parts.details.size() + parts.advice.size();
+  const auto ended = [&](const std::string& text, bool has_command = false) {
+    return --left == 0 || has_command || text.ends_with('.') ? text : text + ".";
+  };
+  Finding finding{.code = code, .what = ended(parts.what)};
+  for (const std::string& detail : parts.details) finding.details.push_back(ended(detail));
+  for (const AdviceStep& step : parts.advice) {
+    const AdvisedCommand command = step.arguments.empty() ? AdvisedCommand(step.local_command)
+                                                          : AdvisedCommand::for_cluster(step.arguments);
+    finding.actions.push_back({.text = ended(step.text, !command.empty()),
+                               .command = command,
+                               .risk = command.empty() ? Risk::none : risk});
   }
-  return sentences;
-}
-
-bool is_advice(const std::string& sentence) {
-  constexpr std::array kOpenings{"Check ", "Delete ",  "Free ", "If ",   "Or ",
-                                 "Raise ", "Replace ", "Send ", "Start "};
-  return std::ranges::any_of(kOpenings, [&](const char* opening) { return sentence.starts_with(opening); });
-}
-
-/// The arguments of these two commands have no spaces. A node's other commands work on its own files.
-AdvisedCommand reported_command(const std::string& line) {
-  if (!line.starts_with("distrikv rebuild-keepers") && !line.starts_with("distrikv verify ")) return line;
-  std::istringstream words(line.substr(line.find(' ')));
-  return AdvisedCommand::for_cluster(AdvisedCommand::Words(std::istream_iterator<std::string>(words), {}));
+  return finding;
 }
 
 }  // namespace
@@ -46,37 +42,27 @@ std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
   const auto conditions = status.conditions.value_or(std::vector<NodeCondition>{});
   for (const std::string& text : status.problems) {
     const auto sent = std::ranges::find(conditions, text, &NodeCondition::text);
-    const bool is_known = sent != conditions.end() && find_finding_kind(sent->code) != nullptr;
-    problems.push_back(is_known ? *sent : NodeCondition{.code = kNodeProblemCode, .text = text});
+    problems.push_back(sent != conditions.end() ? *sent : NodeCondition{.code = {}, .text = text});
+    if (find_finding_kind(problems.back().code) == nullptr) problems.back().code = kNodeProblemCode;
   }
   return problems;
 }
 
-Finding finding_from(FindingCode code, const std::string& text, Risk risk) {
-  Finding finding{code};
-  const std::vector<std::string> sentences = split_into_sentences(text);
-  for (const std::string& sentence : sentences) {
-    const std::size_t colon =
-        &sentence == &sentences.back() ? sentence.find(": distrikv ") : std::string::npos;
-    if (finding.what.empty()) {
-      finding.what = sentence;
-    } else if (colon != std::string::npos) {
-      finding.actions.push_back({.text = sentence.substr(0, colon + 1),
-                                 .command = reported_command(sentence.substr(colon + 2)),
-                                 .risk = risk});
-    } else if (!finding.actions.empty() || is_advice(sentence)) {
-      finding.actions.push_back({sentence});
-    } else {
-      finding.details.push_back(sentence);
-    }
-  }
+Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk) {
+  return lay_out(code, parts_of(problem.explanation, problem.own), risk);
+}
+
+Finding finding_from(const SickReplica& replica) {
+  Finding finding =
+      lay_out(FindingCode::replica_sick, parts_of(replica.explanation, replica.text), Risk::none);
+  (finding.actions.empty() ? finding.what : finding.actions.back().text) += ".";
   return finding;
 }
 
 Finding finding_from(const NodeCondition& problem) {
   const FindingCode code = find_finding_kind(problem.code)->code;
-  Finding finding =
-      finding_from(code, problem.text, code == FindingCode::keepers_lost ? Risk::data_loss : Risk::none);
+  Finding finding = lay_out(code, parts_of(problem.explanation, problem.text),
+                            code == FindingCode::keepers_lost ? Risk::data_loss : Risk::none);
   if (code == FindingCode::keepers_lost || code == FindingCode::cluster_split)
     finding.impact = std::exchange(finding.details, {});
   if (code == FindingCode::cluster_split) finding.cause = Cause{.node = {}, .shared = problem.code};

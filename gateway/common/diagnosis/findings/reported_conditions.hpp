@@ -1,5 +1,5 @@
-// Turns the conditions that nodes report into findings. Codes and fields decide everything; a text is only
-// laid out.
+// Turns the conditions that nodes report into findings. Codes and fields decide everything, and a node says
+// which of its sentences are advice.
 #pragma once
 
 #include <string>
@@ -16,9 +16,10 @@ CopyProblem problem_of(const MemberStatus& copy);
 /// One for each entry of NodeStatus::problems. A code that this release lacks becomes node_problem.
 std::vector<NodeCondition> node_problems_of(const NodeStatus& status);
 
-/// The first sentence becomes `what`, advice becomes actions, and the rest details. A final command has
-/// `risk`. one_line() gives the same text back.
-Finding finding_from(FindingCode code, const std::string& text, Risk risk = Risk::none);
+/// What a copy says of itself. Its commands have `risk`.
+Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk);
+
+Finding finding_from(const SickReplica& replica);
 
 /// For an entry of node_problems_of(). `what` does not name the node.
 Finding finding_from(const NodeCondition& problem);

@@ -7,6 +7,7 @@
 #include "gateway/common/diagnosis/finding_codes.hpp"
 #include "gateway/common/diagnosis/measures/split.hpp"
 #include "gateway/server/node/bootstrap/discovery.hpp"
+#include "messages/explanation.hpp"
 
 namespace dkv {
 
@@ -61,14 +62,16 @@ void SplitWatch::ask(const std::vector<std::string>& endpoints) {
 std::optional<NodeCondition> SplitWatch::problem() const {
   const std::lock_guard lock(mutex_);
   if (witness_.empty()) return std::nullopt;
-  return NodeCondition{
-      .code = std::string(name_of(FindingCode::cluster_split)),
-      .text = fmt::format(
-          "the cluster has split: another cluster, at {0}, expects this node too. Each lacks the keys of the "
-          "other. If this cluster has formed on empty data folders by accident, export the keys that you "
-          "need, and stop all its nodes. Start them with their earlier folders, or with empty ones and "
-          "--join {0}. If this is the cluster to keep, stop the nodes of the other one.",
-          witness_)};
+  return explained_condition(
+      std::string(name_of(FindingCode::cluster_split)),
+      {.what = fmt::format("the cluster has split: another cluster, at {}, expects this node too.", witness_),
+       .details = {"Each lacks the keys of the other."},
+       .advice = {{"If this cluster has formed on empty data folders by accident, export the keys that you "
+                   "need, and "
+                   "stop all its nodes."},
+                  {fmt::format("Start them with their earlier folders, or with empty ones and --join {}.",
+                               witness_)},
+                  {"If this is the cluster to keep, stop the nodes of the other one."}}});
 }
 
 }  // namespace dkv

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/explanation.hpp"
 #include "messages/text/size_text.hpp"
 
 namespace dkv {
@@ -60,14 +61,16 @@ std::vector<BudgetLevel> BudgetMonitor::levels() const {
   return all;
 }
 
-std::string BudgetMonitor::problem_of(const Watched& watched) const {
+Explanation BudgetMonitor::problem_of(const Watched& watched) const {
   const BudgetLevel level = level_of(watched);
   if (watched.kind == Kind::outcomes) {
-    const std::string holder = level.holder.empty() ? ""
-                                                    : " The largest holder is " + level.holder +
-                                                          ", with about " + format_size(level.held) + ".";
-    return "idempotent writes are being refused, because their stored results are filling the disk." +
-           holder + " Results expire after ten minutes. Send fewer such writes, or add disk space.";
+    Explanation problem{
+        .what = "idempotent writes are being refused, because their stored results are filling the disk.",
+        .advice = {{"Send fewer such writes, or add disk space."}}};
+    if (!level.holder.empty())
+      problem.details = {"The largest holder is " + level.holder + ", with about " + format_size(level.held)};
+    problem.details.emplace_back("Results expire after ten minutes.");
+    return problem;
   }
   const bool is_memory = watched.kind == Kind::memory;
   const auto amount = [&](std::uint64_t value) {
@@ -84,10 +87,12 @@ std::string BudgetMonitor::problem_of(const Watched& watched) const {
   } else {
     text.append(": it has ").append(use).append(" ").append(contents);
   }
+  Explanation problem{.what = std::move(text),
+                      .advice = {{is_memory ? "Reduce that load, or raise --memory."
+                                            : "Reduce that load, or use more nodes."}}};
   if (!level.holder.empty())
-    text += ". The largest holder is " + level.holder + ", with " + amount(level.held);
-  return text +
-         (is_memory ? ". Reduce that load, or raise --memory." : ". Reduce that load, or use more nodes.");
+    problem.details = {"The largest holder is " + level.holder + ", with " + amount(level.held)};
+  return problem;
 }
 
 std::vector<NodeCondition> BudgetMonitor::problems() const {
@@ -95,8 +100,7 @@ std::vector<NodeCondition> BudgetMonitor::problems() const {
   std::vector<NodeCondition> all;
   for (const Watched& watched : watched_) {
     if (watched.is_lasting)
-      all.push_back(
-          {.code = kNodeProblemCode, .subject = std::string(watched.name), .text = problem_of(watched)});
+      all.push_back(explained_condition(kNodeProblemCode, problem_of(watched), std::string(watched.name)));
   }
   return all;
 }

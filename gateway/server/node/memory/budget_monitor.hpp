@@ -62,7 +62,7 @@ class BudgetMonitor {
   };
 
   BudgetLevel level_of(const Watched& watched) const;
-  std::string problem_of(const Watched& watched) const;
+  Explanation problem_of(const Watched& watched) const;
 
   const NodeBudgets budgets_;
   mutable std::mutex mutex_;  // guards watched_

@@ -95,9 +95,9 @@ void Repairs::assess(Copy& copy, const CopyHealth::State& state) const {
 CopyHealth::Obstacle Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
   if (const std::size_t count = history_.count_of(copy.name);
       is_damaged && count >= RepairHistory::kFailingRepairs) {
-    return {"it was rebuilt " + std::to_string(count) +
-            " times in the last week, so the disk is probably failing. Replace the disk, or delete " +
-            history_.file() + " to try again"};
+    return {.text = "it was rebuilt " + std::to_string(count) +
+                    " times in the last week, so the disk is probably failing",
+            .advice = "Replace the disk, or delete " + history_.file() + " to try again"};
   }
   std::error_code code;
   const std::uintmax_t stored = store_bytes_in(data_.shard_paths(copy.name).log);
@@ -107,9 +107,7 @@ CopyHealth::Obstacle Repairs::obstacle_to(const Copy& copy, bool is_damaged) con
                                 kRebuildReserveBytes + DiskLevel::of(space.available, space.capacity).reserve;
   // Some file systems do not report their size.
   if (code || space.capacity == 0 || space.available >= needed) return {};
-  return {
-      std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) + " MiB. Free some space",
-      true};
+  return {std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) + " MiB", true};
 }
 
 /// What the rebuilds of the other copies have yet to write.

@@ -6,6 +6,7 @@
 
 #include "gateway/common/diagnosis/diagnosis.hpp"
 #include "gateway/common/diagnosis/findings/reported_conditions.hpp"
+#include "messages/explanation.hpp"
 #include "tests/paths.hpp"
 
 namespace dkv {
@@ -18,6 +19,46 @@ TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
             "distrikv usage --node h:1 -- '-a b;' && distrikv status --node h:1");
   EXPECT_EQ(AdvisedCommand::local({"distrikvd", "--node", "a"}).text({"--node", "h:1"}),
             "distrikvd --node a");
+}
+
+/// Each part has the words by which the text of 0.9.0 would mark another part.
+Explanation misleading_words() {
+  return {.what = "Check this. Free text: distrikv status",
+          .details = {"If it lasts, nothing is lost"},
+          .advice = {{"Mount the volumes"}, {"Then type", {"some-command", "s1"}}, {"That is all"}}};
+}
+
+void expect_parts_of_misleading_words(const Finding& finding, const std::vector<std::string>& details) {
+  EXPECT_EQ(finding.what, "Check this. Free text: distrikv status.");
+  EXPECT_EQ(details, std::vector<std::string>{"If it lasts, nothing is lost."});
+  ASSERT_EQ(finding.actions.size(), 3U);
+  EXPECT_EQ(finding.actions[0], Remedy{"Mount the volumes."});
+  EXPECT_EQ(finding.actions[1].command.text({"--node", "h:1"}), "distrikv some-command s1 --node h:1");
+  EXPECT_EQ(finding.actions[1].risk, Risk::data_loss);
+  EXPECT_EQ(one_line(finding), text_of(misleading_words()));
+}
+
+TEST(ReportedProblems, TheWordsOfANodeDoNotChangeAFinding) {
+  const Finding of_node = finding_from(explained_condition(kKeepersLostCode, misleading_words()));
+  expect_parts_of_misleading_words(of_node, of_node.impact);
+
+  MemberStatus copy;
+  set_problem(copy, misleading_words());
+  const Finding of_copy = finding_from(FindingCode::copy_problem, problem_of(copy), Risk::data_loss);
+  expect_parts_of_misleading_words(of_copy, of_copy.details);
+
+  const Finding of_replica = finding_from(SickReplica{
+      .node = "b", .text = "other words", .explanation = Explanation{"b is full", {}, {{"Make room"}}}});
+  EXPECT_EQ(of_replica.what, "b is full.");
+  EXPECT_EQ(of_replica.actions, std::vector{Remedy{"Make room."}});
+}
+
+TEST(ReportedProblems, ASecondProblemOfACopyDoesNotBuryTheCommandOfTheFirst) {
+  MemberStatus copy;
+  add_problem(copy, {"leases fill the memory", {}, {{"To see them, run:", {"lease", "list"}}}});
+  add_problem(copy, {});
+  add_problem(copy, {"reads fail"});
+  EXPECT_EQ(copy.problem, "leases fill the memory; reads fail. To see them, run: distrikv lease list");
 }
 
 TEST(ReportedProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
