@@ -1,6 +1,6 @@
-// The adapter for released programs. The wire format and the installed headers fix three conventions: an
-// error whose text marks it as progress, fields with several meanings, and states sent as words. Only this
-// file knows them; all other code uses the functions below.
+// The adapter for released programs. The wire format and the installed headers fix three conventions: errors
+// with a marker in their message, fields with several meanings, and states sent as words. Only this file
+// knows them; all other code uses the functions below.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +16,20 @@
 #include "messages/status.hpp"
 
 namespace dkv::compat {
+
+// Markers. Released clients read an error as exactly a code and a message, and act on the code. So a marker
+// tells apart two errors with one code. Each is part of the protocol, and must not be reworded: see
+// README.md.
+
+/// Starts the message of an Errc::disk_full that a quota has caused. The prefix follows.
+inline constexpr std::string_view kQuotaRefusal = "the quota \"";
+
+inline bool is_quota_refusal(Errc code, std::string_view message) {
+  return code == Errc::disk_full && message.starts_with(kQuotaRefusal);
+}
+
+/// In the message of an Errc::overloaded, if the write would be accepted without its idempotency key.
+inline constexpr std::string_view kNoSpaceForOutcomes = "idempotent writes are filling the disk";
 
 // Progress of a layout command. Released CLIs match both strings.
 

@@ -8,9 +8,12 @@
 
 #include "actors/execution/idempotent_write.hpp"
 #include "actors/execution/operations.hpp"
+#include "messages/compat.hpp"
 #include "messages/text/no_reply.hpp"
 
 namespace dkv {
+
+static_assert(std::string_view(OutcomeSpace::kRefusal).contains(compat::kNoSpaceForOutcomes));
 
 namespace {
 constexpr Duration kOutcomeUpdateInterval = 100ms;

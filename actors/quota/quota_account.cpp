@@ -5,7 +5,7 @@
 #include <utility>
 #include <xxhash.h>
 
-#include "messages/quota_refusal.hpp"
+#include "messages/compat.hpp"
 #include "messages/text/size_text.hpp"
 
 namespace dkv {
@@ -184,8 +184,8 @@ Error QuotaAccount::refuse(std::uint64_t growth) {
   ++refused_writes_;
   refusing_until_ = context_.now + kRefusingTime;
   const Totals known = totals();
-  std::string text = std::string(kQuotaRefusal) + prefix_in_message(quota_.prefix) + "\" has no room for " +
-                     format_size(growth) + " more: ";
+  std::string text = std::string(compat::kQuotaRefusal) + prefix_in_message(quota_.prefix) +
+                     "\" has no room for " + format_size(growth) + " more: ";
   if (growth > quota_.max_bytes)
     return {Errc::disk_full, text + "its size is " + format_size(quota_.max_bytes)};
   text += format_size(quota_.evicts ? known.fixed_bytes : known.bytes) + " of its " +

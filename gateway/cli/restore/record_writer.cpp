@@ -9,7 +9,7 @@
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/wait.hpp"
-#include "messages/quota_refusal.hpp"
+#include "messages/compat.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {
@@ -82,7 +82,8 @@ class RecordWriter {
 
   /// How long a put that fails in this way is repeated.
   std::chrono::milliseconds patience_with(const OperationResult& result) const {
-    if (job_.settings.overwrites && is_quota_refusal(result.code, result.message)) return kQuotaReportTime;
+    if (job_.settings.overwrites && compat::is_quota_refusal(result.code, result.message))
+      return kQuotaReportTime;
     return passes_with_time(result.code) ? job_.patience : std::chrono::milliseconds(0);
   }
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <map>
 
-#include "messages/quota_refusal.hpp"
+#include "messages/compat.hpp"
 #include "tests/sim/checks/eviction_model.hpp"
 #include "tests/sim/clients/quota_users.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
@@ -67,7 +67,8 @@ void quota_refuses_only_growth(FailoverCluster& cluster) {
   users.set({"q/inner/", 200});
   users.expect_exact_counts();
   const OperationResult inner = users.expect(Errc::disk_full, {{"q/inner/1", 201}});
-  if (!is_quota_refusal(inner.code, inner.message) || inner.message.find("\"q/inner/\"") == std::string::npos)
+  if (!compat::is_quota_refusal(inner.code, inner.message) ||
+      inner.message.find("\"q/inner/\"") == std::string::npos)
     cluster.violated("the refusal does not name its quota: " + inner.message);
   users.expect(Errc::ok, {{"q/{a}new", 400}});
   cluster.run_for(10ms);

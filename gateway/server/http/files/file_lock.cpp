@@ -7,7 +7,7 @@
 #include "gateway/server/http/files/terraform.hpp"
 #include "gateway/server/http/kv/json_check.hpp"
 #include "gateway/text/file_lock_keys.hpp"
-#include "messages/quota_refusal.hpp"
+#include "messages/compat.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {
@@ -151,7 +151,7 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   } else if (step_ == Step::write_link && first.code == Errc::ok) {
     has_written_link_ = true;
     next = Step::write;
-  } else if (step_ == Step::write_link && is_quota_refusal(first.code, first.message)) {
+  } else if (step_ == Step::write_link && compat::is_quota_refusal(first.code, first.message)) {
     // The link may lie under another application's prefix. Only the lock's own quota decides.
     if (!std::exchange(uses_quota_reserve_, true)) next = Step::write_link;
   } else if (step_ == Step::expire_link && first.code == Errc::not_found) {
@@ -208,7 +208,7 @@ std::optional<FileLock::Step> FileLock::after_link_read(OperationResult& link) {
 
 std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>& results) {
   if (results.front().code == Errc::condition_failed) return Step::read_lock;
-  if (is_quota_refusal(results.back().code, results.back().message)) {
+  if (compat::is_quota_refusal(results.back().code, results.back().message)) {
     // Older nodes cannot read the request for the reserve, and have no quotas.
     if (action_ == Action::write && unchanged_.kind == Condition::Kind::version &&
         !std::exchange(uses_quota_reserve_, true))
