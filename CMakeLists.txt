@@ -27,7 +27,7 @@ if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_BUILD_TYPE Release)
   endif()
   # Invariants are checked by DKV_ASSERT in every build; the libraries' own assert()s are not needed in ours.
-  set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
+  set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
   set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g")
   if(DKV_SANITIZE)
     set(CMAKE_CXX_FLAGS_DEBUG "-Og -g") # instrumented code compiles in two thirds of the time
@@ -90,6 +90,7 @@ if(DKV_PROGRAMS)
   find_package(CLI11 REQUIRED)
   pkg_check_modules(uring IMPORTED_TARGET GLOBAL liburing>=2.2) # optional
   if(uring_FOUND)
+    target_compile_definitions(PkgConfig::uring INTERFACE DKV_HAS_LIBURING)
     # Linked statically where possible, so that a machine without this optional library can run the server.
     find_library(DKV_uring_ARCHIVE liburing.a PATHS ${uring_LIBDIR} NO_DEFAULT_PATH)
     if(DKV_uring_ARCHIVE)
@@ -128,6 +129,10 @@ if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(dkv_options INTERFACE -Wno-subobject-linkage)
   # With the default of 128 MiB, GCC spends a tenth of its time collecting garbage.
   target_compile_options(dkv_options INTERFACE --param=ggc-min-heapsize=524288)
+  # These passes take time to compile, and save no instructions on the path of a request (scripts/bench --check).
+  target_compile_options(dkv_options INTERFACE -fno-schedule-insns2 -fno-ipa-icf)
+  # Saves a jump in each call of a shared library, such as memcpy().
+  target_compile_options(dkv_options INTERFACE -fno-plt)
 endif()
 target_compile_definitions(dkv_options INTERFACE MSGPACK_NO_BOOST DKV_VERSION="${PROJECT_VERSION}")
 target_link_libraries(dkv_options INTERFACE Threads::Threads)

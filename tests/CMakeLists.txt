@@ -15,12 +15,8 @@ foreach(label unit sim runtime e2e bench)
   add_custom_target(tests-${label})
 endforeach()
 
-# Not optimized, what only tests need takes half the time to compile. Debug information is for what is tested, and for
-# the reports of sanitizers.
+# Not optimized, what only tests need takes half the time to compile.
 set(plain_options -O0)
-if(CMAKE_UNITY_BUILD AND NOT DKV_SANITIZE)
-  list(APPEND plain_options -g0)
-endif()
 
 # What most tests include, parsed once: a third of their time to compile. Not where one builds file by file, since
 # a change of one of ours among them would compile every test anew; nor for ThreadSanitizer, which has one program.

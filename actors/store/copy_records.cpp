@@ -8,7 +8,7 @@
 
 namespace dkv {
 
-const Error& CopyRecords::noted(const Error& error) const {
+[[gnu::noinline]] const Error& CopyRecords::noted(const Error& error) const {
   if (error.code == Errc::corrupt) options_.health->note_damage(error.message);
   return error;
 }
@@ -59,7 +59,8 @@ Result<std::optional<StoredRecord>> CopyRecords::get_outcome(std::string_view ke
   return std::optional(StoredRecord::of({key, held->version, held->value, held->expires_ms}, SIZE_MAX));
 }
 
-Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key, Store::Check check) {
+[[gnu::noinline]] Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key,
+                                                                     Store::Check check) {
   if (const Record* record = memtables_.find(key)) {
     return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
                     record->expires_ms, record->value.size()};

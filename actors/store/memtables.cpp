@@ -93,7 +93,7 @@ void Memtables::prefetch(std::span<const HashedKey> keys, std::vector<std::strin
 }
 
 /// During a checkpoint writers may take all of max_bytes() before the cache can make room.
-void Memtables::add_stored(std::string_view key, const StoredRecord& record) {
+[[gnu::noinline]] void Memtables::add_stored(std::string_view key, const StoredRecord& record) {
   if (is_cache_bypassed_) return;
   const std::size_t all = limits_.max_bytes() + limits_.freeze_bytes();
   const std::size_t taken = frozen_ ? limits_.max_bytes() : unwritten_bytes();

@@ -63,7 +63,10 @@ std::size_t Prefetcher::fetch_from_memtables() {
   memtables_.active().prefetch_writes(read_set_.blind_puts);
   const std::size_t whole_records = memtables_.prefetch(read_set_.records, read_set_.heads, stored_);
   if (!read_set_.add_types(memtables_)) return whole_records;
-  return memtables_.prefetch(read_set_.records, read_set_.heads, stored_);
+  const auto fetch_with_types = [this] [[gnu::noinline]] {
+    return memtables_.prefetch(read_set_.records, read_set_.heads, stored_);
+  };
+  return fetch_with_types();
 }
 
 void Prefetcher::fetch_from_store(std::size_t whole_records, Store::Check check, Uncached* missing) {

@@ -1,5 +1,5 @@
 set(libraries dkv_admin dkv_client dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
-  dkv_recover dkv_restore dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl PkgConfig::xxhash)
+  dkv_recover dkv_restore dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::fmt PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console.cpp global_options.cpp main.cpp outcome_view.cpp parser.cpp seed_check.cpp usage.cpp wait.cpp
@@ -17,28 +17,26 @@ add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console
   queue/job_guard.cpp queue/job_process.cpp queue/job_verdict.cpp queue/job_worker.cpp queue/queue_commands.cpp
   queue/queue_nodes.cpp queue/queue_view.cpp queue/stderr_relay.cpp
   dev/dev_command.cpp dev/temporary_node.cpp
-  child_command.cpp lock/descendants.cpp lock/guard.cpp lock/lease_commands.cpp lock/lock_command.cpp)
+  child_command.cpp lock/descendants.cpp lock/guard.cpp lock/lease_commands.cpp lock/lock_command.cpp
+  long_task.cpp shell_command.cpp data/batch_command.cpp data/call_settings.cpp data/export_failure.cpp data/key_commands.cpp
+  data/key_reads.cpp data/watch_command.cpp restore/first_admin.cpp restore/new_epochs.cpp restore/restore_command.cpp
+  restore/restore_job.cpp restore/restore_time.cpp restore/setting_differences.cpp restore/undo_command.cpp
+  restore/undo_receipts.cpp backup/backup_commands.cpp backup/backup_run.cpp backup/history_command.cpp backup/point_choice.cpp
+  backup/temporary_backup.cpp)
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
 
 dkv_program(distrikv
-  SOURCES long_task.cpp shell_command.cpp
-    data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
-    data/key_commands.cpp data/key_reads.cpp data/leased_keys.cpp
-    data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp
-    data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp data/range_snapshot.cpp
+  SOURCES data/import_command.cpp data/json_records.cpp data/leased_keys.cpp data/printable.cpp data/range_commands.cpp
+    data/record_format.cpp data/record_reader.cpp data/record_sink.cpp data/foreign_formats.cpp data/packed_records.cpp
+    data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp data/range_snapshot.cpp data/set_aside_command.cpp
     data/range_watch.cpp data/snapshot_entry.cpp data/snapshot_records.cpp
-    data/export_failure.cpp data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
-    restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
-    restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/undo_receipts.cpp
-    restore/new_epochs.cpp restore/cluster_restore.cpp restore/last_values.cpp restore/setting_differences.cpp restore/first_admin.cpp
-    restore/prefix_restore.cpp restore/record_writer.cpp restore/restore_command.cpp
-    restore/restore_job.cpp restore/restore_time.cpp restore/rollback_plan.cpp
-    backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
-    backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
-    backup/history_summary.cpp backup/known_keys.cpp
-  USES dkv_cli_control ${libraries} PkgConfig::fmt
-  HOT dkv_restore dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
+    data/table_records.cpp data/text_input.cpp restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
+    restore/live_restore.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/cluster_restore.cpp restore/last_values.cpp
+    restore/prefix_restore.cpp restore/record_writer.cpp restore/rollback_plan.cpp backup/backup_link.cpp
+    backup/history_format.cpp backup/point_reads.cpp backup/history_summary.cpp backup/known_keys.cpp
+  USES dkv_cli_control ${libraries}
+  HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions RENAME _distrikv)

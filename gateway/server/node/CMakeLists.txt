@@ -9,11 +9,9 @@ dkv_library(dkv_node
   LINKS dkv_diagnosis dkv_folder dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::fmt PkgConfig::xxhash)
 
-add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)
-target_link_libraries(dkv_node_main PRIVATE dkv_options
-  dkv_node dkv_text CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
-dkv_cold(dkv_node_main -Og)
-# main() is in a library, because a program's own sources are linked before the HOT libraries.
-dkv_program(distrikvd SOURCES memory/large_blocks.cpp USES dkv_node_main
-  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_client dkv_coordinator dkv_http dkv_json)
+dkv_library(dkv_daemon
+  SOURCES daemon.cpp logging.cpp options.cpp settings.cpp
+  USES dkv_node dkv_text CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
+dkv_program(distrikvd SOURCES main.cpp memory/large_blocks.cpp USES dkv_daemon
+  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_client dkv_request_path dkv_formats)
 install(TARGETS distrikvd)

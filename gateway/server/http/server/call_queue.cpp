@@ -61,7 +61,7 @@ void CallQueue::ask(Held& held, Clock::time_point start) {
   writes_.gathered.push_back(call_of(held));
 }
 
-void CallQueue::ask_cluster(Held& held, Clock::time_point start) {
+[[gnu::noinline]] void CallQueue::ask_cluster(Held& held, Clock::time_point start) {
   const bool is_optional = !held.exchange().batch && held.exchange().key->is_call_optional;
   hold(held, start + (is_optional ? std::min(timeout_, kOptionalCallTime) : timeout_) + kForwardSlack);
   held.exchange().forwarding = Forwarding::at_cluster();

@@ -492,12 +492,14 @@ void EventLoop::on_turn(RoomQueue::Turn& turn) {
 void EventLoop::ask(Held& held) {
   Exchange& exchange = held.exchange();
   // Before the key, so that its reply comes first. Another loop's first reply might come later.
-  if (!exchange.batch && (shard_names_.claim_refresh(slice_.now()) || !has_asked_for_names_)) {
-    has_asked_for_names_ = true;
-    calls_.add(ShardNames::question());
-  }
+  if (!exchange.batch && (shard_names_.claim_refresh(slice_.now()) || !has_asked_for_names_)) ask_for_names();
   if (exchange.waiting() != nullptr) return begin_wait(held);
   calls_.ask(held, slice_.now());
+}
+
+[[gnu::noinline]] void EventLoop::ask_for_names() {
+  has_asked_for_names_ = true;
+  calls_.add(ShardNames::question());
 }
 
 /// A request for a prefix or a job waits on the loop of its prefix.

@@ -96,6 +96,7 @@ class EventLoop final : private HostedLoop {
   void on_turn(RoomQueue::Turn& turn);
 
   void ask(Held& held);
+  void ask_for_names();
   void begin_wait(Held& held);
   bool returns_home(Held& held);
   inline void on_reply(CallPtr call);
