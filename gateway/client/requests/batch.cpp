@@ -58,10 +58,10 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
   --unfinished;
 }
 
-void Batch::finish_unknown(std::uint32_t place, const std::string& why) {
+void Batch::finish_unknown(std::uint32_t place, Errc cause, const std::string& why) {
   const char* advice =
       has_callers_key ? "retry with the same idempotency key" : "read the key before retrying";
-  const bool has_node_said_so = why.find("have been applied") != std::string::npos;
+  const bool has_node_said_so = cause == Errc::unknown_outcome;
   const char* doubt = has_node_said_so ? "" : ": the write may have been applied, or may still be";
   finish(place, OperationResult::failed(Errc::unknown_outcome, why + doubt + "; " + advice));
 }
@@ -79,7 +79,7 @@ void Batch::finish_unanswered(const Share& share, const Error& why, bool unsent)
   for (const std::uint32_t place : places_of(share)) {
     const bool was_sent = !unsent || (once && unanswered[place]);
     if (was_sent && (as_one || writes(operations[place]))) {
-      finish_unknown(place, why.message);
+      finish_unknown(place, why.code, why.message);
     } else {
       finish(place, OperationResult::failed(why.code, why.message));
     }
@@ -98,7 +98,7 @@ void Batch::finish_expired(const Error& never_sent) {
       why.message = "too many redirects for the key, the last to node " + last.moved->node_name;
     if (last.code == Errc::ok) why = never_sent;
     if (once && unanswered[place]) {
-      finish_unknown(place, why.message);
+      finish_unknown(place, last.code, why.message);
     } else {
       finish(place, OperationResult::failed(why.code, std::move(why.message)));
     }

@@ -112,7 +112,7 @@ struct Batch {
 
   /// Sets the final result of an operation. The first one counts.
   void finish(std::uint32_t place, OperationResult&& result);
-  void finish_unknown(std::uint32_t place, const std::string& why);
+  void finish_unknown(std::uint32_t place, Errc cause, const std::string& why);
   /// Fails the share with `why`, except that writes which may have arrived get unknown_outcome.
   /// `unsent`: the latest attempt was certainly not executed.
   void finish_unanswered(const Share& share, const Error& why, bool unsent);

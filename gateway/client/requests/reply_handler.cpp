@@ -154,7 +154,7 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
     const Verdict verdict = judge(result.code, repeatable(batch, place, as_one));
     if (verdict != Verdict::send_again) {
       verdict == Verdict::is_result ? batch.finish(place, std::move(result))
-                                    : batch.finish_unknown(place, result.message);
+                                    : batch.finish_unknown(place, result.code, result.message);
       continue;
     }
     const bool is_open = result.code == Errc::unknown_outcome;
