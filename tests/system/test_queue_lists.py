@@ -3,6 +3,7 @@
 import concurrent.futures
 import json
 import re
+import socket
 import subprocess
 import time
 import urllib.parse
@@ -245,6 +246,20 @@ class Revival(ListsTest):
             self.send(201, "PUT", dead + job_name(0, time.time_ns() // 1000), b"")  # as the first job's next death, but sooner
             self.assertEqual(sum(page["revived"] for page in revival.result()), 30)
         self.assertEqual(self.get("/v1/queues/q")["dead"], 1)
+
+    def test_a_drop_stops_when_its_client_leaves(self) -> None:
+        self.nodes = self.cluster(*ONE_NODE)
+        keys = [f"{base('q')}dead/{job_name(number)}" for number in range(200_000)]
+        self.put(dict.fromkeys(keys, ""))
+        first, last = (f"/v1/kv/{urllib.parse.quote(key)}" for key in (keys[0], keys[-1]))
+        with socket.create_connection((self.nodes.hosts["a"], 8080), timeout=60) as client:
+            client.sendall(b"DELETE /v1/dead/q HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: curl\r\n\r\n")
+            eventually(lambda: self.nodes.http("a", "GET", first).status == 404, "the drop has begun")
+            client.shutdown(socket.SHUT_WR)
+            self.assertIn(b"has closed its connection", client.makefile("rb").read())
+        self.send(200, "GET", last)
+        self.assertNotIn("cursor", self.send(200, "DELETE", "/v1/dead/q").json())
+        self.assertEqual(self.ids("/v1/dead/q?"), [])
 
     def test_one_that_cannot_finish_fails(self) -> None:
         self.nodes = self.cluster(*ONE_NODE)

@@ -16,6 +16,14 @@ namespace {
 constexpr std::size_t kDeadJobsChangeJsonBytes = 256;
 /// A revival takes up to four operations, with its content type.
 static_assert(4 * kMaxScanItems <= kMaxOperations);
+/// A request without a cursor works in parts of this length. Between them, it stops if its client has left.
+constexpr std::chrono::seconds kDeadJobsPartTime{1};
+
+/// Kept between the parts of a request.
+struct DeadJobsProgress {
+  JobCursor cursor;  // after find_last(), it has a `last` until all is done
+  std::uint64_t changed = 0;
+};
 
 /// Revives or drops dead jobs, each page in one atomic batch. It leaves those that have died since it
 /// began, because a revived job may die again at once.
@@ -23,20 +31,26 @@ class DeadJobsChange {
  public:
   /// A null `id` means all jobs. All arguments must outlive it.
   DeadJobsChange(const Context& context, const Request& request, const jobs::Queue& queue,
-                 const std::string* id, JobCursor cursor)
-      : context_(context), request_(request), queue_(queue), id_(id), cursor_(std::move(cursor)) {}
+                 const std::string* id, DeadJobsProgress& progress)
+      : context_(context),
+        request_(request),
+        queue_(queue),
+        id_(id),
+        cursor_(progress.cursor),
+        changed_(progress.changed) {}
 
   /// `takes_cursor`: it may succeed before it is done.
   Result<Answer> run(bool takes_cursor) {
     if (const auto found = find_last(); !found) return found.error();
-    const auto until = deadline();
+    const auto until = takes_cursor ? deadline() : std::chrono::steady_clock::now() + kDeadJobsPartTime;
     while (!is_done()) {
       const auto changed = change_page();
       if (!changed && changed_ == 0) return changed.error();
       if (!takes_cursor && !changed) return unfinished(changed.error());
       // The next request meets the error again.
-      if (takes_cursor && (!changed || std::chrono::steady_clock::now() >= until)) break;
+      if (!changed || std::chrono::steady_clock::now() >= until) break;
     }
+    if (!is_done() && !takes_cursor) return end_of_part();
     if (is_done() && id_ != nullptr && changed_ == 0)
       return Error{Errc::not_found, "the queue has no dead job with this id"};
     if (is_done() && id_ == nullptr) {
@@ -52,6 +66,13 @@ class DeadJobsChange {
   bool is_done() const { return cursor_.last.empty(); }
   std::chrono::steady_clock::time_point deadline() const {
     return std::chrono::steady_clock::now() + context_.options.call_timeout / 2;
+  }
+
+  /// The client gets this only if the request is not repeated, as when the node stops.
+  Answer end_of_part() const {
+    Answer answer = answer_to(unfinished({Errc::unavailable, "the request has not finished"}));
+    answer.may_repeat = answer.has_progressed = true;
+    return answer;
   }
 
   /// The codes of a refusal would say that nothing was written.
@@ -165,8 +186,8 @@ class DeadJobsChange {
   const std::string* const id_;
   const jobs::Scanner scan_ = queue_scanner(context_, request_);
   const std::size_t folder_bytes_ = queue_.key(jobs::Folder::dead).size();
-  JobCursor cursor_;  // after find_last(), it has a `last` until all is done
-  std::uint64_t changed_ = 0;
+  JobCursor& cursor_;
+  std::uint64_t& changed_;
 };
 
 Result<Answer> change_dead_jobs(const Context& context, const Request& request, const Target& target) {
@@ -175,11 +196,17 @@ Result<Answer> change_dead_jobs(const Context& context, const Request& request, 
   const std::string* id = parameters.find("id");
   if (id != nullptr && !jobs::is_job_id(*id)) return bad_job_id();
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::put));
-  DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
+  std::shared_ptr<void> own;
+  std::shared_ptr<void>& kept = request.progress != nullptr ? *request.progress : own;
+  if (!kept) {
+    DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
+    kept = std::make_shared<DeadJobsProgress>(DeadJobsProgress{std::move(cursor)});
+  }
   const bool takes_cursor = parameters.find("cursor") != nullptr || is_released_library(request.fields) ||
                             may_be_released_fetch(request.fields) ||
                             may_be_released_queue_client(request.fields);
-  return DeadJobsChange(context, request, queue, id, std::move(cursor)).run(takes_cursor);
+  return DeadJobsChange(context, request, queue, id, *std::static_pointer_cast<DeadJobsProgress>(kept))
+      .run(takes_cursor);
 }
 
 }  // namespace
