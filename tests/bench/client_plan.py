@@ -20,7 +20,8 @@ USUAL_CALLERS, WEB_CALLERS = 20, 50
 DEFAULT_SLICES = ("node,go,get,put,mix,one-node",
                   "node,go,get,put,three-nodes,one-shard,tls,balancer",
                   "node,go,get,1,one-node,three-nodes",
-                  "node,go,web,batch,transaction,lock,three-nodes",
+                  "node,go,web,batch,three-nodes,one-shard",
+                  "node,go,transaction,lock,three-nodes",
                   "python,asyncio,cpp,get,put,three-nodes",
                   "python,get,1,three-nodes",
                   "python,scan,three-nodes")
