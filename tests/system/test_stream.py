@@ -363,6 +363,26 @@ class Faults(StreamTest):
         eventually(lambda: stream.call([PUT, dead, b"v"]).code == OK, "the shard serves again")
         eventually(lambda: cluster.metric("a", 'distrikv_budget_used{budget="http_waiting_bodies"}') == 0, "no call waits")
 
+    def test_busy_shards_that_die_together_leave_the_other_shards_alone(self) -> None:
+        dying = ["s1", "s2", "s3"]
+        cluster = self.cluster({"own": ["a"], "other": ["b"], **{shard: ["c"] for shard in dying}}, start=False)
+        cluster.options = ["--memory", "256MiB", "--threads", "1"]
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_ready(*cluster.first_nodes)
+        other, *puts = ([[PUT, tag_in(cluster, shard).encode(), bytes(4000)]] for shard in ("other", *dying))
+        stream = self.open(cluster)
+        cluster.freeze("c")
+        flood = stream.start_all(puts * 400)
+        stream.call(*other)  # so the node has read the flood
+        cluster.thaw("c")
+        for one in flood[:len(puts)]:
+            stream.reply(one)
+        cluster.freeze("c")
+        flood += stream.start_all(puts * 400)
+        self.assertEqual({stream.reply(one).code for one in stream.start_all([other] * 20)}, {OK})
+        self.assertEqual(cluster.metric("a", 'distrikv_budget_refusals_total{budget="cluster_writes"}'), 0)
+        cluster.thaw("c")
+
     def test_batches_over_many_shards_do_not_multiply_a_floods_share(self) -> None:
         healthy = [f"s{number}" for number in range(7)]
         cluster = self.cluster({"own": ["a"], **{shard: ["b"] for shard in healthy}, "dead": ["c"]}, start=False)

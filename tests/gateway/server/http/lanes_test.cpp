@@ -15,11 +15,12 @@ using Entry = http::Lanes::Entry;
 /// With the budgets of the smallest node.
 class StreamLanes : public ::testing::Test {
  protected:
-  /// Puts a value of 16 kB.
-  Entry enter() {
+  /// Puts a value of 16 kB. Atomic calls have a lane of their own.
+  Entry enter(bool is_atomic = false) {
     http::StreamCall& call = calls_.emplace_back();
     call.exchange.key = std::make_unique<http::KeyRequest>();
     rpc::Request request;
+    request.atomic = is_atomic;
     request.operations.push_back({.code = OpCode::put, .key = "k", .value = value_});
     const Entry entry = lanes_.enter(call, request, true, now_);
     if (entry == Entry::runs) running_.push_back(&call);
@@ -42,8 +43,8 @@ class StreamLanes : public ::testing::Test {
   }
 
   /// As many as the Go client keeps open.
-  void fill() {
-    for (int count = 0; count < 256; ++count) ASSERT_NE(enter(), Entry::refused) << count;
+  void fill(bool is_atomic = false) {
+    for (int count = 0; count < 256; ++count) ASSERT_NE(enter(is_atomic), Entry::refused) << count;
   }
 
   std::size_t running() const { return running_.size(); }
@@ -80,6 +81,16 @@ TEST_F(StreamLanes, AShardThatFallsSilentLosesItsWaitingCalls) {
   const std::size_t waiting = 255 - running();
   EXPECT_EQ(advance(1s), waiting);
   EXPECT_EQ(enter(), Entry::refused);
+}
+
+TEST_F(StreamLanes, TwoBusyLanesLeaveRoomForOthers) {
+  fill();
+  const std::size_t share = running();
+  fill(true);
+  answer(share + 1);
+  EXPECT_EQ(advance(0ms), 0U);
+  EXPECT_GT(running(), 4 * share);
+  EXPECT_LT(running(), 6 * share);
 }
 
 TEST_F(StreamLanes, AnAnswerToALaneThatIsNotFullAddsNothing) {

@@ -14,6 +14,8 @@ constexpr std::uint64_t kLanesPerBudget = 8;
 constexpr std::uint64_t kMaxLaneBytes = std::uint64_t{7} << 18;
 /// With one share, a shard that commits in 100 ms would get only a few hundred large values a second.
 constexpr std::size_t kBusyShares = kLanesPerBudget / 2;
+/// Beyond their own, for all lanes together. Several busy shards may die at once, and their calls then stay.
+constexpr std::size_t kExtraShares = kBusyShares - 1;
 /// A healthy shard answers within this time.
 constexpr std::chrono::seconds kLanePatience{1};
 /// For a lane that is busy, or waits only for other lanes. HTTP repeats a refused batch for as long.
@@ -32,16 +34,23 @@ void change_running(Lane& lane, const auto& change) {
   for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1)
     change(lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))]);
 }
-
-void add_running(Lane& lane, std::size_t bytes) {
-  change_running(lane, [bytes](auto& sum) { sum += bytes; });
-}
 }  // namespace
 
 Lanes::Lanes(const Gate& gate, ShardNames& names, std::uint64_t forwarding_bytes)
     : gate_(gate),
       names_(names),
-      share_bytes_(std::clamp<std::uint64_t>(forwarding_bytes / kLanesPerBudget, 1, kMaxLaneBytes)) {}
+      share_bytes_(std::clamp<std::uint64_t>(forwarding_bytes / kLanesPerBudget, 1, kMaxLaneBytes)),
+      max_extra_bytes_(forwarding_bytes / kLanesPerBudget * kExtraShares) {}
+
+std::size_t Lanes::extra_bytes_of(const Lane& lane) const {
+  return lane.wide == nullptr && lane.running_bytes > share_bytes_ ? lane.running_bytes - share_bytes_ : 0;
+}
+
+void Lanes::add_running(Lane& lane, std::size_t bytes) {
+  extra_bytes_ -= extra_bytes_of(lane);
+  change_running(lane, [bytes](auto& sum) { sum += bytes; });
+  extra_bytes_ += extra_bytes_of(lane);
+}
 
 Lane& Lanes::find(const Name& name) {
   if (const auto found = lanes_.find(name); found != lanes_.end()) return found->second;
@@ -60,7 +69,8 @@ Lane& Lanes::find(const Name& name) {
 }
 
 bool Lanes::has_capacity(const Lane& lane, Clock::time_point now) const {
-  if (lane.running_bytes >= (now < lane.busy_until ? kBusyShares : 1) * share_bytes_) return false;
+  const bool may_run_extra = now < lane.busy_until && extra_bytes_ < max_extra_bytes_;
+  if (lane.running_bytes >= (may_run_extra ? kBusyShares : 1) * share_bytes_) return false;
   if (lane.wide == nullptr) return true;
   for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1) {
     const auto shard = static_cast<std::size_t>(std::countr_zero(rest));
@@ -107,11 +117,13 @@ Lanes::Entry Lanes::enter(StreamCall& call, const rpc::Request& request, bool ma
   return Entry::waits;
 }
 
-void Lanes::leave(StreamCall& call, bool is_served, Clock::time_point now) const {
+void Lanes::leave(StreamCall& call, bool is_served, Clock::time_point now) {
   Lane& lane = *call.lane;
   if (is_served && lane.wide == nullptr && lane.running_bytes >= share_bytes_)
     lane.busy_until = now + kLanePatience;
+  extra_bytes_ -= extra_bytes_of(lane);
   change_running(lane, [&call](auto& sum) { sum -= call.price; });
+  extra_bytes_ += extra_bytes_of(lane);
   if (is_served || lane.running_bytes == 0) lane.is_stuck = false;
 }
 

@@ -51,7 +51,7 @@ class Lanes {
   /// `request` has the call's operations. Without `may_wait`, it runs or is refused.
   Entry enter(StreamCall& call, const rpc::Request& request, bool may_wait, Clock::time_point now);
   /// For a call that has run. `is_served`: its shards have answered.
-  void leave(StreamCall& call, bool is_served, Clock::time_point now) const;
+  void leave(StreamCall& call, bool is_served, Clock::time_point now);
 
   bool has_waiting() const { return !queues_.empty(); }
   /// The calls that may run now, have been abandoned or have waited for too long, in order. With `ends`, all.
@@ -70,12 +70,16 @@ class Lanes {
 
   Name name_of(const StreamCall& call, const rpc::Request& request) const;
   bool has_capacity(const Lane& lane, Clock::time_point now) const;
+  std::size_t extra_bytes_of(const Lane& lane) const;
+  void add_running(Lane& lane, std::size_t bytes);
   bool reserve_waiting(Lane& lane, const StreamCall& call) const;
   Lane& find(const Name& name);
 
   const Gate& gate_;
   ShardNames& names_;
   const std::size_t share_bytes_;
+  const std::size_t max_extra_bytes_;
+  std::size_t extra_bytes_ = 0;  // what the lanes for one shard run beyond their shares
   std::map<Name, Lane> lanes_;
   std::map<Name, WideLanes> wide_;  // by names without shards
   std::size_t prune_at_ = 0;        // a size of lanes_
