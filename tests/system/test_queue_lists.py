@@ -254,8 +254,13 @@ class Revival(ListsTest):
         first, last = (f"/v1/kv/{urllib.parse.quote(key)}" for key in (keys[0], keys[-1]))
         with socket.create_connection((self.nodes.hosts["a"], 8080), timeout=60) as client:
             client.sendall(b"DELETE /v1/dead/q HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: curl\r\n\r\n")
-            eventually(lambda: self.nodes.http("a", "GET", first).status == 404, "the drop has begun")
+            eventually(lambda: self.nodes.http("a", "GET", first).status == 404, "the drop has begun", interval_s=0.001)
             client.shutdown(socket.SHUT_WR)
+            for _ in range(6):  # a fast node would drop all jobs in the first part, and one long stall would fail a scan
+                self.nodes.freeze("a")
+                time.sleep(0.2)
+                self.nodes.thaw("a")
+                time.sleep(0.02)
             self.assertIn(b"has closed its connection", client.makefile("rb").read())
         self.send(200, "GET", last)
         self.assertNotIn("cursor", self.send(200, "DELETE", "/v1/dead/q").json())
