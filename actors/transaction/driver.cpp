@@ -66,8 +66,9 @@ bool TransactionDriver::recall(ShardCall& call, TimePoint now) {
       session->take({version.epoch.value, {{owner.id, std::max(version, Position{owner.gained, {}})}}});
     }
     if (session->topology_version > topology.version) {
-      response->reply.body =
-          Error{Errc::unknown_outcome, "this node's topology is older than the result; retry"};
+      response->reply.body = Error{
+          Errc::unknown_outcome,
+          "the transaction may have been applied, but this node's topology is older than the result; retry"};
       session.reset();
     }
     response->reply.session = std::move(session);

@@ -213,7 +213,7 @@ void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply, SenderId
   if (!body) {
     const bool is_page = std::holds_alternative<rpc::ScanReply>(reply.body);  // clients ask for it again
     const Error unread{is_page ? Errc::overloaded : Errc::unknown_outcome,
-                       "reply discarded: too many unread replies; read them, then retry"};
+                       "reply discarded after the request had run: too many unread replies; read them, then retry"};
     body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}), sender);
   }
   if (body) return replies_.push_back({std::move(address), std::move(*body)});
