@@ -49,7 +49,11 @@ std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
 }
 
 Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk) {
-  return lay_out(code, parts_of(problem.explanation, problem.own), risk);
+  const Explanation parts = parts_of(problem.explanation, problem.own);
+  // A copy advises no other command that works on its files.
+  const bool offers_salvage =
+      std::ranges::any_of(parts.advice, [](const AdviceStep& step) { return !step.local_command.empty(); });
+  return lay_out(code, parts, offers_salvage ? Risk::data_loss : risk);
 }
 
 Finding finding_from(const SickReplica& replica) {

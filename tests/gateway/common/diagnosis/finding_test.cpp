@@ -53,6 +53,15 @@ TEST(ReportedProblems, TheWordsOfANodeDoNotChangeAFinding) {
   EXPECT_EQ(of_replica.actions, std::vector{Remedy{"Make room."}});
 }
 
+TEST(ReportedProblems, ASalvageThatACopyAdvisesRisksData) {
+  MemberStatus copy;
+  set_problem(copy,
+              {"a snapshot is needed", {}, {{.text = "Run:", .local_command = "distrikv salvage DIR"}}});
+  const Finding finding = finding_from(FindingCode::copy_problem, problem_of(copy), Risk::none);
+  ASSERT_EQ(finding.actions.size(), 1U);
+  EXPECT_EQ(finding.actions[0].risk, Risk::data_loss);
+}
+
 TEST(ReportedProblems, ASecondProblemOfACopyDoesNotBuryTheCommandOfTheFirst) {
   MemberStatus copy;
   add_problem(copy, {"leases fill the memory", {}, {{"To see them, run:", {"lease", "list"}}}});
