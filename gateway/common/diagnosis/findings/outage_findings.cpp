@@ -38,6 +38,10 @@ Finding shortage_problem(const ClusterView& view, const ShardInfo& shard, const 
     if (view.answers_at(node) && !contains(shard.in_sync, node)) running.push_back(view.name_of(node));
   }
   if (copies_in_sync(shard) + running.size() < copies_for_write(*view.topology, shard)) {
+    if (!view.has_register_majority()) {  // both commands below change the topology
+      finding.actions = {{"Start its replicas."}};
+      return finding;
+    }
     finding.actions = {
         {.text = "Start its replicas, or add one on another node with shard add-copy."},
         {.text = "To accept writes on fewer copies, run:",

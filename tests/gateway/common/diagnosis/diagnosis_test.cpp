@@ -202,6 +202,11 @@ TEST_F(Diagnose, ALowerMinimumIsNotAdvisedWhileTheReplicasRun) {
   expect_words(list(problems_of(view_)), {"distrikv min-in-sync 1"});
 }
 
+TEST_F(Diagnose, NoChangeOfTheMinimumIsAdvisedWithoutMostKeepers) {
+  look("bcd");
+  EXPECT_EQ(list(problems_of(view_)).find("min-in-sync"), std::string::npos);
+}
+
 TEST_F(Diagnose, ANodeThatIsStillInSyncCanBeSick) {
   look("");
   judge('a', 'a', Ailment::hung_disk);
