@@ -258,7 +258,7 @@ TEST(Client, ARefusedStatusRequestMeansAnUnsupportedRelease) {
   const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
   ASSERT_FALSE(status);
   EXPECT_EQ(status.error().message, cluster.node.endpoint() + " runs a release before 0.9.0; upgrade it");
-  EXPECT_EQ(cluster.node.requests(), 1);
+  EXPECT_EQ(cluster.node.requests(), 2);  // with explanations, and as for 0.9.0
 }
 
 TEST(Client, TellsTheTopologyAndTheStatusOfNodes) {
