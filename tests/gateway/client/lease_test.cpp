@@ -260,14 +260,20 @@ TEST_F(ClientLease, AnUnknownOutcomeAdvisesOnlyAKeyThatTheCallerHas) {
 TEST_F(ClientLease, AnUnknownOutcomeIsStatedOnce) {
   const std::string said = "the write may or may not have been applied: stepping down";
   node_.set_script([this, said](const rpc::Request& request) {
-    const Error error{node_.requests() == 1 ? Errc::unknown_outcome : Errc::disk_full, said};
+    const Error error =
+        node_.requests() <= 2 ? Error{Errc::unknown_outcome, said} : Error{Errc::disk_full, "no space"};
     return std::vector{rpc::encode(rpc::Reply{request.request_id, error})};
   });
   CallOptions named;
   named.once = OnceId::of("order-17");
-  const auto put = client_.put("k", "v", {}, {}, named);
-  EXPECT_TRUE(put.error().message.ends_with(said + "; retry with the same idempotency key"))
-      << put.error().message;
+  for (const bool has_key : {false, true}) {
+    const Error error = client_.put("k", "v", {}, {}, has_key ? named : CallOptions{}).error();
+    EXPECT_EQ(error.code, Errc::unknown_outcome);
+    EXPECT_NE(error.message.find("have been applied"), std::string::npos) << error.message;
+    EXPECT_EQ(error.message.find("have been applied"), error.message.rfind("have been applied"))
+        << error.message;
+    EXPECT_EQ(error.message.ends_with("; retry with the same idempotency key"), has_key);
+  }
 }
 
 TEST_F(ClientLease, WaitsNeitherDelayOtherCallsNorLetThemReleaseTheirOutcome) {  // R27
