@@ -50,8 +50,9 @@ std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
 
 Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk) {
   const Explanation parts = parts_of(problem.explanation, problem.own);
-  // A copy advises no other command that works on its files.
+  // A copy advises no other command that works on its files. The text of 0.9.0 does not tell such commands.
   const bool offers_salvage =
+      problem.explanation &&
       std::ranges::any_of(parts.advice, [](const AdviceStep& step) { return !step.local_command.empty(); });
   return lay_out(code, parts, offers_salvage ? Risk::data_loss : risk);
 }
