@@ -211,7 +211,7 @@ class Warnings(RestoreTest):
         self.assertNotIn("warning", summary("--until", early))
 
         self.back_up()
-        self.assertEqual(list(warnings(*EXACT, "--at", "30m ago")), ["backup_gap"])
+        self.assertEqual(list(warnings(*EXACT, "--at", "30m ago")), ["backup_gap", "point_refused"])
         self.assertEqual(warnings(*EXACT, "--at", early), {})
         self.assertNotIn("warning", summary())
 
