@@ -31,7 +31,7 @@ decoders(head ${http}/protocol/head.cpp ${http}/protocol/target.cpp)
 decoders(stream ${http}/protocol/websocket.cpp ${http}/server/input_buffer.cpp ${http}/server/call_stream/call_reader.cpp)
 decoders(checksums ${http}/protocol/checksums.cpp)
 decoders(http ${http}/protocol/conditions.cpp ${http}/kv/scan.cpp
-  ${queue}/job_names.cpp ${queue}/job_requests.cpp ${json}/batch_jobs.cpp
+  ${queue}/job_names.cpp ${queue}/job_requests.cpp ${queue}/last_error.cpp ${json}/batch_jobs.cpp
   ${json}/batch.cpp ${json}/json.cpp ${json}/json_fields.cpp ${json}/json_writer.cpp ${json}/scan_page.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/format/store_format.cpp ${actors}/store/lmdb/compression/dictionary.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
