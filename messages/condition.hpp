@@ -15,6 +15,7 @@ struct AdviceStep {
   std::vector<std::string>
       arguments{};              // of a `distrikv` command that contacts the cluster; none has a space
   std::string local_command{};  // a line for the shell, which works on a node's files
+  bool may_lose_data = false;   // the command can lose acknowledged writes
   bool operator==(const AdviceStep&) const = default;
 };
 

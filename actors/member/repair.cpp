@@ -28,7 +28,8 @@ std::vector<AdviceStep> salvage_steps(const ShardView& view) {
   for (const NodeId node : shard.replicas) replicas.push_back(view.node_name(node));
   std::vector<AdviceStep> steps{{"Start a node that has a sound copy"},
                                 {.text = "If there is none, stop the shard's nodes, and on the primary run:",
-                                 .local_command = salvage_command_line(shard.name, replicas)}};
+                                 .local_command = salvage_command_line(shard.name, replicas),
+                                 .may_lose_data = true}};
   if (!replicas.empty()) steps.push_back({salvage_placeholders(shard.name)});
   return steps;
 }
@@ -285,10 +286,11 @@ Explanation Repair::explain_obstacle() const {
     lack.advice.push_back(
         {"Or wait for another replica to pass a scrub, and start its node if that is down"});
   lack.advice.push_back(
-      {may_be_unique
-           ? "Or save its folder elsewhere, because it may hold writes that the primary lacks, and run:"
-           : "Or, to rely on the primary alone once that has passed a scrub, run:",
-       {"verify", view_.shard->name, "--repair", view_.node_name(view_.self.node), "--overwrite"}});
+      {.text = may_be_unique
+                   ? "Or save its folder elsewhere, because it may hold writes that the primary lacks, and run:"
+                   : "Or, to rely on the primary alone once that has passed a scrub, run:",
+       .arguments = {"verify", view_.shard->name, "--repair", view_.node_name(view_.self.node), "--overwrite"},
+       .may_lose_data = true});
   return lack;
 }
 

@@ -106,7 +106,7 @@ void list_fields(auto& io, Is<SecurityStatus> auto& m) {
 
 void list_fields(auto& io, Is<AdviceStep> auto& m) {
   io(text_of_at_most(m.text, kMaxRequestBytes), texts_of_at_most(m.arguments, kAnyCount, kMaxWireNameBytes),
-     text_of_at_most(m.local_command, kMaxRequestBytes));
+     text_of_at_most(m.local_command, kMaxRequestBytes), m.may_lose_data);
 }
 
 void list_fields(auto& io, Is<Explanation> auto& m) {

@@ -415,7 +415,7 @@ TEST(Rpc, AStatusCarriesTheExplanationsThatItHas) {
   EXPECT_TRUE(request.value().with_explanations);
   EXPECT_EQ(rpc::encode(*request), asks);
 
-  const Explanation parts{"what", {"detail"}, {{"Run:", {"lease", "list"}}, {"Or run:", {}, "ls"}}};
+  const Explanation parts{"what", {"detail"}, {{"Run:", {"lease", "list"}}, {"Or run:", {}, "ls", true}}};
   NodeStatus status;
   status.security.emplace();
   status.disk.emplace();

@@ -32,8 +32,7 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
   const CopyProblem reported = problem_of(copy);
   const std::string& problem = reported.own;
   if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
-  Finding finding = finding_from(FindingCode::copy_problem, reported,
-                                 reported.lacks_room_for_repair ? Risk::data_loss : Risk::none);
+  Finding finding = finding_from(FindingCode::copy_problem, reported);
   finding.what.insert(0, ": ");
   if (is_read_only(copy)) {
     // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).

@@ -116,7 +116,7 @@ void add_shard_damage(const ClusterView& view, const ShardInfo& shard, Diagnosis
     Finding finding{.code = FindingCode::copy_damaged, .what = "damaged: " + copy.damage};
     // A copy's own text says what it does next, but it knows only its side.
     if (!copy.problem.empty() && (!sources.in_sync.empty() || copy.damage.empty())) {
-      finding = finding_from(finding.code, problem_of(copy), Risk::data_loss);
+      finding = finding_from(finding.code, problem_of(copy));
       finding.automatic = std::exchange(finding.details, {});
     }
     finding.subject = {node->name, shard.name};

@@ -13,9 +13,9 @@ Explanation parts_of(const std::optional<Explanation>& sent, const std::string& 
   return sent ? *sent : parse_problem_of_0_9_0(text);
 }
 
-/// Ends each sentence with a period, except the last. A node's text ends in the same way.
-Finding lay_out(FindingCode code, const Explanation& parts, Risk risk) {
-  std::size_t left = 1 + parts.details.size() + parts.advice.size();
+/// Ends each sentence with a period. Without `ends_last`, the last has none, as in a node's text.
+Finding lay_out(FindingCode code, const Explanation& parts, bool ends_last = false) {
+  std::size_t left = 1 + parts.details.size() + parts.advice.size() + (ends_last ? 1 : 0);
   const auto ended = [&](const std::string& text, bool has_command = false) {
     return --left == 0 || has_command || text.ends_with('.') ? text : text + ".";
   };
@@ -26,7 +26,7 @@ Finding lay_out(FindingCode code, const Explanation& parts, Risk risk) {
                                                           : AdvisedCommand::for_cluster(step.arguments);
     finding.actions.push_back({.text = ended(step.text, !command.empty()),
                                .command = command,
-                               .risk = command.empty() ? Risk::none : risk});
+                               .risk = step.may_lose_data ? Risk::data_loss : Risk::none});
   }
   return finding;
 }
@@ -48,26 +48,17 @@ std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
   return problems;
 }
 
-Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk) {
-  const Explanation parts = parts_of(problem.explanation, problem.own);
-  // A copy advises no other command that works on its files. The text of 0.9.0 does not tell such commands.
-  const bool offers_salvage =
-      problem.explanation &&
-      std::ranges::any_of(parts.advice, [](const AdviceStep& step) { return !step.local_command.empty(); });
-  return lay_out(code, parts, offers_salvage ? Risk::data_loss : risk);
+Finding finding_from(FindingCode code, const CopyProblem& problem) {
+  return lay_out(code, parts_of(problem.explanation, problem.own));
 }
 
 Finding finding_from(const SickReplica& replica) {
-  Finding finding =
-      lay_out(FindingCode::replica_sick, parts_of(replica.explanation, replica.text), Risk::none);
-  (finding.actions.empty() ? finding.what : finding.actions.back().text) += ".";
-  return finding;
+  return lay_out(FindingCode::replica_sick, parts_of(replica.explanation, replica.text), true);
 }
 
 Finding finding_from(const NodeCondition& problem) {
   const FindingCode code = find_finding_kind(problem.code)->code;
-  Finding finding = lay_out(code, parts_of(problem.explanation, problem.text),
-                            code == FindingCode::keepers_lost ? Risk::data_loss : Risk::none);
+  Finding finding = lay_out(code, parts_of(problem.explanation, problem.text));
   if (code == FindingCode::keepers_lost || code == FindingCode::cluster_split)
     finding.impact = std::exchange(finding.details, {});
   if (code == FindingCode::cluster_split) finding.cause = Cause{.node = {}, .shared = problem.code};

@@ -16,8 +16,8 @@ CopyProblem problem_of(const MemberStatus& copy);
 /// One for each entry of NodeStatus::problems. A code that this release lacks becomes node_problem.
 std::vector<NodeCondition> node_problems_of(const NodeStatus& status);
 
-/// What a copy says of itself. Its commands have `risk`.
-Finding finding_from(FindingCode code, const CopyProblem& problem, Risk risk);
+/// What a copy says of itself.
+Finding finding_from(FindingCode code, const CopyProblem& problem);
 
 Finding finding_from(const SickReplica& replica);
 

@@ -10,6 +10,9 @@ namespace dkv {
 
 namespace {
 
+/// The only command that a sentence may follow.
+constexpr const char* kSalvage = "distrikv salvage ";
+
 /// Each keeps its period.
 std::vector<std::string> split_into_sentences(const std::string& text) {
   std::vector<std::string> sentences;
@@ -27,12 +30,18 @@ bool is_advice(const std::string& sentence) {
   return std::ranges::any_of(kOpenings, [&](const char* opening) { return sentence.starts_with(opening); });
 }
 
-/// The arguments of these two commands have no spaces. A node's other commands are shown unchanged.
+/// A node's other commands are safe, and are shown unchanged. The arguments for a cluster have no spaces.
 AdviceStep step_with_command(const std::string& text, const std::string& line) {
+  if (line.starts_with(kSalvage)) {
+    const std::size_t length = line.size() - (line.ends_with('.') ? 1 : 0);
+    return {.text = text, .local_command = line.substr(0, length), .may_lose_data = true};
+  }
   if (!line.starts_with("distrikv rebuild-keepers") && !line.starts_with("distrikv verify "))
     return {.text = text, .local_command = line};
   std::istringstream words(line.substr(line.find(' ')));
-  return {text, std::vector<std::string>(std::istream_iterator<std::string>(words), {})};
+  return {.text = text,
+          .arguments = std::vector<std::string>(std::istream_iterator<std::string>(words), {}),
+          .may_lose_data = true};
 }
 
 }  // namespace
@@ -42,7 +51,7 @@ Explanation parse_problem_of_0_9_0(const std::string& text) {
   const std::vector<std::string> sentences = split_into_sentences(text);
   for (const std::string& sentence : sentences) {
     const std::size_t colon =
-        &sentence == &sentences.back() ? sentence.find(": distrikv ") : std::string::npos;
+        sentence.find(std::string(": ") + (&sentence == &sentences.back() ? "distrikv " : kSalvage));
     if (parts.what.empty()) {
       parts.what = sentence;
     } else if (colon != std::string::npos) {

@@ -25,7 +25,7 @@ TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
 Explanation misleading_words() {
   return {.what = "Check this. Free text: distrikv status",
           .details = {"If it lasts, nothing is lost"},
-          .advice = {{"Mount the volumes"}, {"Then type", {"some-command", "s1"}}, {"That is all"}}};
+          .advice = {{"Mount the volumes"}, {"Then type", {"some-command", "s1"}, "", true}, {"That is all"}}};
 }
 
 void expect_parts_of_misleading_words(const Finding& finding, const std::vector<std::string>& details) {
@@ -44,7 +44,7 @@ TEST(ReportedProblems, TheWordsOfANodeDoNotChangeAFinding) {
 
   MemberStatus copy;
   set_problem(copy, misleading_words());
-  const Finding of_copy = finding_from(FindingCode::copy_problem, problem_of(copy), Risk::data_loss);
+  const Finding of_copy = finding_from(FindingCode::copy_problem, problem_of(copy));
   expect_parts_of_misleading_words(of_copy, of_copy.details);
 
   const Finding of_replica = finding_from(SickReplica{
@@ -53,13 +53,24 @@ TEST(ReportedProblems, TheWordsOfANodeDoNotChangeAFinding) {
   EXPECT_EQ(of_replica.actions, std::vector{Remedy{"Make room."}});
 }
 
-TEST(ReportedProblems, ASalvageThatACopyAdvisesRisksData) {
+TEST(ReportedProblems, EachCommandHasItsOwnRisk) {
   MemberStatus copy;
-  set_problem(copy,
-              {"a snapshot is needed", {}, {{.text = "Run:", .local_command = "distrikv salvage DIR"}}});
-  const Finding finding = finding_from(FindingCode::copy_problem, problem_of(copy), Risk::none);
-  ASSERT_EQ(finding.actions.size(), 1U);
-  EXPECT_EQ(finding.actions[0].risk, Risk::data_loss);
+  add_problem(copy, {"leases fill the memory", {}, {{"To see them, run:", {"lease", "list"}}}});
+  add_problem(copy, {"a snapshot is needed", {}, {{"Run:", {}, "distrikv salvage DIR", true}}});
+  const Finding finding = finding_from(FindingCode::copy_damaged, problem_of(copy));
+  ASSERT_EQ(finding.actions.size(), 2U);
+  EXPECT_EQ(finding.actions[0].risk, Risk::none);
+  EXPECT_EQ(finding.actions[1].risk, Risk::data_loss);
+}
+
+TEST(ReportedProblems, ASalvageThatAReleasedCopyAdvisesRisksData) {
+  const std::string command = "distrikv salvage DATA_DIR --shard s --force --from COPY_OF_b";
+  for (const char* rest : {"", ". Each COPY_OF is that node's data folder"}) {
+    const CopyProblem problem{"this copy needs a snapshot. If there is no sound copy, run: " + command + rest};
+    const Finding finding = finding_from(FindingCode::copy_problem, problem);
+    EXPECT_EQ(finding.actions.at(0).command.text(), command);
+    EXPECT_EQ(finding.actions.at(0).risk, Risk::data_loss);
+  }
 }
 
 TEST(ReportedProblems, ASecondProblemOfACopyDoesNotBuryTheCommandOfTheFirst) {
