@@ -24,6 +24,7 @@
 #include "gateway/common/program/open_file_limit.hpp"
 #include "gateway/common/program/standard_streams.hpp"
 #include "gateway/server/http/server/socket_batch.hpp"
+#include "gateway/server/node/bootstrap/addresses.hpp"
 #include "gateway/server/node/bootstrap/exposure.hpp"
 #include "gateway/server/node/bootstrap/first_topology.hpp"
 #include "gateway/server/node/bootstrap/forgotten_node.hpp"
@@ -211,15 +212,13 @@ int fail(const Error& error, int code) {
 }
 
 /// Names the option for a port that is in use, unless a file or a running cluster has decided the ports.
-Error with_port_option(Error error, const DaemonOptions& options, const Topology& topology) {
-  if (error.code != Errc::in_use || !options.topology.empty() || topology.is_changed() ||
-      topology.nodes.size() > 1)
-    return error;
-  for (const std::string port : kPortNames) {
-    if (error.message.find("(" + port + "): ") != std::string::npos)
-      error.message += " with --" + port + "-port";
-  }
-  return error;
+Error with_port_option(const Node::Failure& failure, const DaemonOptions& options, const FirstTopology& first) {
+  const Topology& topology = *first.topology;
+  if (failure.error.code != Errc::in_use || failure.of_data_folder || !options.topology.empty() ||
+      topology.is_changed() || topology.nodes.size() > 1)
+    return failure.error;
+  const auto free = check_addresses(topology.nodes.front(), first.address, true);
+  return free ? failure.error : free.error();
 }
 
 Result<void> choose_node_name(DaemonOptions& options) {
@@ -291,8 +290,7 @@ int run(DaemonOptions& options) {
         Node::start({*security, conditions, options, *first, log_line, [] { kill(getpid(), kWakeSignal); },
                      dropped_log_lines},
                     failure);
-    if (node == nullptr)
-      return fail(with_port_option(failure.error, options, *first->topology), exit_code_of(failure));
+    if (node == nullptr) return fail(with_port_option(failure, options, *first), exit_code_of(failure));
     log_line(LogLevel::info, "ready: " + node->description());
     const auto announcer =
         announce_zone(*node, *first->topology->find_node(options.node), options.zone, log_line);

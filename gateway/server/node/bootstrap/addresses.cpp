@@ -132,7 +132,7 @@ bool has_name_moved_here(const std::string& host, const std::string& address) {
          std::any_of(all.begin(), all.end(), is_reachable_here);
 }
 
-Result<void> check_addresses(const NodeInfo& node, const std::string& address) {
+Result<void> check_addresses(const NodeInfo& node, const std::string& address, bool names_option) {
   const std::pair<const char*, std::string> all[] = {{"http", node.http},
                                                      {"rpc", node.rpc},
                                                      {"events", node.events},
@@ -141,7 +141,11 @@ Result<void> check_addresses(const NodeInfo& node, const std::string& address) {
   for (const auto& [what, advertised] : all) {
     const auto endpoint = parse_endpoint(advertised);
     if (!endpoint) return endpoint.error();
-    if (const auto listener = listen_on({address, endpoint->port}, what); !listener) return listener.error();
+    const auto listener = listen_on({address, endpoint->port}, what);
+    if (listener) continue;
+    Error error = listener.error();
+    if (names_option && error.code == Errc::in_use) error.message += std::string(" with --") + what + "-port";
+    return error;
   }
   return {};
 }

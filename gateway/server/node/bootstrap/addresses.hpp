@@ -42,6 +42,7 @@ bool has_name_moved_here(const std::string& host, const std::string& address);
 
 /// Whether `node` can listen on `address` with its ports. That does not make it an address of this machine.
 /// Errors: in_use, another process listens there; bad_request, the machine refuses the address.
-Result<void> check_addresses(const NodeInfo& node, const std::string& address);
+/// With `names_option`, in_use also names the option that chooses another port.
+Result<void> check_addresses(const NodeInfo& node, const std::string& address, bool names_option = false);
 
 }  // namespace dkv
