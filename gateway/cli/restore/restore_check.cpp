@@ -1,5 +1,6 @@
 #include "gateway/cli/restore/restore_check.hpp"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <vector>
 
@@ -13,6 +14,8 @@
 namespace dkv::cli {
 
 namespace {
+
+constexpr const char* kPointRefused = "point_refused";
 
 std::string span_in_words(std::uint64_t ms) { return format_duration(std::chrono::milliseconds(ms)); }
 
@@ -69,9 +72,12 @@ Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const Rest
   }
   if (refusal.empty()) return {};
   if (!settings_.is_dry_run) return Error{Errc::bad_request, refusal + "; nothing was written"};
-  is_point_refused_ = true;
-  add("point_refused", "without --dry-run, this command is refused: " + refusal);
+  add(kPointRefused, "without --dry-run, this command is refused: " + refusal);
   return {};
+}
+
+bool RestoreCheck::is_point_refused() const {
+  return std::ranges::any_of(warnings_, [](const Json& warning) { return warning.at("code") == kPointRefused; });
 }
 
 bool RestoreCheck::loses_writes_before_time(backup::PointInfo point, const RestoreForecast& forecast) const {

@@ -37,7 +37,7 @@ class RestoreCheck {
   /// Errors: bad_request if the point lacks keys that the command needs. A dry run only warns of that.
   Result<void> check_point_suits(backup::PointInfo point, const RestoreForecast& forecast);
   /// Whether check_point_suits() has passed only because this is a dry run.
-  bool is_point_refused() const { return is_point_refused_; }
+  bool is_point_refused() const;
   void run_for_undo(const RestoreForecast& forecast);
   /// Prints a further warning. Scripts rely on `code`, which json-output.md lists.
   void add(const char* code, const std::string& message);
@@ -61,7 +61,6 @@ class RestoreCheck {
   const RestoreJob& job_;
   const RestoreSettings& settings_;
   Json warnings_ = Json::array();
-  bool is_point_refused_ = false;
 };
 
 }  // namespace dkv::cli

@@ -45,10 +45,9 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   const auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
 
-  std::shared_ptr<void> own;
-  std::shared_ptr<void>& kept = request.progress != nullptr ? *request.progress : own;
-  if (!kept) kept = std::make_shared<DeleteProgress>(DeleteProgress{{}, false, *session});
-  DeleteProgress& progress = *std::static_pointer_cast<DeleteProgress>(kept);
+  auto kept = request.kept<DeleteProgress>();
+  if (!kept) kept = request.keep(std::make_shared<DeleteProgress>(DeleteProgress{{}, false, *session}));
+  DeleteProgress& progress = *kept;
   const bool takes_cursor = !asked->options.cursor.empty() || is_released_library(request.fields);
   if (!progress.done.cursor.empty()) asked->options.cursor = progress.done.cursor;
   auto part = context.backend.delete_range(asked->options, asked->ack, progress.session,

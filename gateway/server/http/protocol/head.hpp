@@ -109,6 +109,18 @@ struct Request {
   std::shared_ptr<void>* progress = nullptr;
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
+
+  /// What the handler has passed to keep() in an earlier part of this request, or null.
+  template <class Progress>
+  std::shared_ptr<Progress> kept() const {
+    return progress == nullptr ? nullptr : std::static_pointer_cast<Progress>(*progress);
+  }
+  /// Returns `started`.
+  template <class Progress>
+  std::shared_ptr<Progress> keep(std::shared_ptr<Progress> started) const {
+    if (progress != nullptr) *progress = started;
+    return started;
+  }
 };
 
 /// A request whose head has been parsed, with what the server needs for its body and its connection.

@@ -196,17 +196,15 @@ Result<Answer> change_dead_jobs(const Context& context, const Request& request, 
   const std::string* id = parameters.find("id");
   if (id != nullptr && !jobs::is_job_id(*id)) return bad_job_id();
   DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::put));
-  std::shared_ptr<void> own;
-  std::shared_ptr<void>& kept = request.progress != nullptr ? *request.progress : own;
-  if (!kept) {
+  auto progress = request.kept<DeadJobsProgress>();
+  if (!progress) {
     DKV_TRY(JobCursor cursor, JobCursor::read(parameters, queue_scanner(context, request), queue));
-    kept = std::make_shared<DeadJobsProgress>(DeadJobsProgress{std::move(cursor)});
+    progress = request.keep(std::make_shared<DeadJobsProgress>(DeadJobsProgress{std::move(cursor)}));
   }
   const bool takes_cursor = parameters.find("cursor") != nullptr || is_released_library(request.fields) ||
                             may_be_released_fetch(request.fields) ||
                             may_be_released_queue_client(request.fields);
-  return DeadJobsChange(context, request, queue, id, *std::static_pointer_cast<DeadJobsProgress>(kept))
-      .run(takes_cursor);
+  return DeadJobsChange(context, request, queue, id, *progress).run(takes_cursor);
 }
 
 }  // namespace

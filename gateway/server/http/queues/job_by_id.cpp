@@ -95,10 +95,9 @@ Result<Answer> serve_job_by_id(const Context& context, const Request& request, c
     return Error{Errc::bad_request, "a cancel or a start does not accept Idempotency-Key"};
   DKV_TRY(const auto preview, read_whole_number(parameters, "preview", kMaxValueBytes, kMaxValueBytes, 0));
   DKV_TRY(const auto queue, admitted_queue(context, request, request.is_read() ? OpCode::get : OpCode::put));
-  std::shared_ptr<void> own;
-  std::shared_ptr<void>& search = request.progress != nullptr ? *request.progress : own;
-  if (!search) search = std::make_shared<JobSearch>(queue, *id);
-  return JobById(context, request, queue, preview).run(*std::static_pointer_cast<JobSearch>(search));
+  auto search = request.kept<JobSearch>();
+  if (!search) search = request.keep(std::make_shared<JobSearch>(queue, *id));
+  return JobById(context, request, queue, preview).run(*search);
 }
 
 }  // namespace

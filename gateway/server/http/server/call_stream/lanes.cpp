@@ -25,15 +25,6 @@ constexpr std::size_t kKeptLanes = 256;
 constexpr std::size_t kWideSharesPerShard = 2;
 /// One node's failure may stop several shards.
 constexpr std::size_t kWideShares = kLanesPerBudget / 2;
-
-/// Passes `change` each sum that counts the lane's running calls.
-void change_running(Lane& lane, const auto& change) {
-  change(lane.running_bytes);
-  if (lane.wide == nullptr) return;
-  change(lane.wide->running_bytes);
-  for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1)
-    change(lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))]);
-}
 }  // namespace
 
 Lanes::Lanes(const Gate& gate, ShardNames& names, std::uint64_t forwarding_bytes)
@@ -46,10 +37,18 @@ std::size_t Lanes::extra_bytes_of(const Lane& lane) const {
   return lane.wide == nullptr && lane.running_bytes > share_bytes_ ? lane.running_bytes - share_bytes_ : 0;
 }
 
-void Lanes::add_running(Lane& lane, std::size_t bytes) {
+void Lanes::change_running(Lane& lane, const auto& change) {
   extra_bytes_ -= extra_bytes_of(lane);
-  change_running(lane, [bytes](auto& sum) { sum += bytes; });
+  change(lane.running_bytes);
   extra_bytes_ += extra_bytes_of(lane);
+  if (lane.wide == nullptr) return;
+  change(lane.wide->running_bytes);
+  for (std::uint64_t rest = lane.shards; rest != 0; rest &= rest - 1)
+    change(lane.wide->running_bytes_by_shard[static_cast<std::size_t>(std::countr_zero(rest))]);
+}
+
+void Lanes::add_running(Lane& lane, std::size_t bytes) {
+  change_running(lane, [bytes](auto& sum) { sum += bytes; });
 }
 
 Lane& Lanes::find(const Name& name) {
@@ -121,9 +120,7 @@ void Lanes::leave(StreamCall& call, bool is_served, Clock::time_point now) {
   Lane& lane = *call.lane;
   if (is_served && lane.wide == nullptr && lane.running_bytes >= share_bytes_)
     lane.busy_until = now + kLanePatience;
-  extra_bytes_ -= extra_bytes_of(lane);
   change_running(lane, [&call](auto& sum) { sum -= call.price; });
-  extra_bytes_ += extra_bytes_of(lane);
   if (is_served || lane.running_bytes == 0) lane.is_stuck = false;
 }
 

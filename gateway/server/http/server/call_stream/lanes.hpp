@@ -71,6 +71,8 @@ class Lanes {
   Name name_of(const StreamCall& call, const rpc::Request& request) const;
   bool has_capacity(const Lane& lane, Clock::time_point now) const;
   std::size_t extra_bytes_of(const Lane& lane) const;
+  /// Passes `change` each sum that counts the lane's running calls.
+  void change_running(Lane& lane, const auto& change);
   void add_running(Lane& lane, std::size_t bytes);
   bool reserve_waiting(Lane& lane, const StreamCall& call) const;
   Lane& find(const Name& name);
