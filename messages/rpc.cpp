@@ -130,8 +130,8 @@ Type type_of(const ReleaseReply&) { return Type::release; }
 
 /// Version and, wherever possible, the id: the part that may never change between versions.
 /// `has_session`: there is one more field than need be.
-Result<void> read_envelope(Unpacker& in, std::size_t fields, std::uint64_t& request_id, Type& type,
-                           bool& has_session) {
+[[gnu::flatten]] Result<void> read_envelope(Unpacker& in, std::size_t fields, std::uint64_t& request_id,
+                                            Type& type, bool& has_session) {
   const auto version = in.uint_at(0);
   const auto id = in.uint_at(2);
   request_id = id.value_or(0);

@@ -1,6 +1,7 @@
 // Fixed-width little-endian numbers, as the frame header, the log segment and the stored record have them.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -18,8 +19,9 @@ void put_little_endian(char* out, Int value) {
 
 template <class Int>
 void append_little_endian(std::string& out, Int value) {
-  out.resize(out.size() + sizeof(Int));
-  put_little_endian(out.data() + out.size() - sizeof(Int), value);
+  std::array<char, sizeof(Int)> bytes{};
+  put_little_endian(bytes.data(), value);
+  out.append(bytes.data(), bytes.size());
 }
 
 /// Reads sizeof(Int) bytes from `at` on, which must be there.
