@@ -218,7 +218,7 @@ Error with_port_option(const Node::Failure& failure, const DaemonOptions& option
       topology.is_changed() || topology.nodes.size() > 1)
     return failure.error;
   const auto free = check_addresses(topology.nodes.front(), first.address, true);
-  return free ? failure.error : free.error();
+  return !free && free.error().code == Errc::in_use ? free.error() : failure.error;
 }
 
 Result<void> choose_node_name(DaemonOptions& options) {
