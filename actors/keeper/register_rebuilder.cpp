@@ -201,10 +201,11 @@ std::optional<NodeCondition> RegisterRebuilder::problem(TimePoint now) const {
       kKeepersLostCode,
       {.what = "most keepers have started with empty or other data folders (" + names_of(lost) + ")",
        .details = {"The remaining copies may be stale, so no shard gets a new primary"},
-       .advice = {{"Check that the volumes are mounted, and restart those nodes"},
-                  {.text = "Only if the folders are permanently lost" + or_older + ", start all nodes and run:",
-                   .arguments = {"rebuild-keepers"},
-                   .may_lose_data = true}}});
+       .advice = {
+           {"Check that the volumes are mounted, and restart those nodes"},
+           {.text = "Only if the folders are permanently lost" + or_older + ", start all nodes and run:",
+            .arguments = {"rebuild-keepers"},
+            .may_lose_data = true}}});
 }
 
 bool RegisterRebuilder::answer_command(const ChangeLayout& message, const Address& from, TimePoint now,

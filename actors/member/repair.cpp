@@ -286,10 +286,12 @@ Explanation Repair::explain_obstacle() const {
     lack.advice.push_back(
         {"Or wait for another replica to pass a scrub, and start its node if that is down"});
   lack.advice.push_back(
-      {.text = may_be_unique
-                   ? "Or save its folder elsewhere, because it may hold writes that the primary lacks, and run:"
-                   : "Or, to rely on the primary alone once that has passed a scrub, run:",
-       .arguments = {"verify", view_.shard->name, "--repair", view_.node_name(view_.self.node), "--overwrite"},
+      {.text =
+           may_be_unique
+               ? "Or save its folder elsewhere, because it may hold writes that the primary lacks, and run:"
+               : "Or, to rely on the primary alone once that has passed a scrub, run:",
+       .arguments = {"verify", view_.shard->name, "--repair", view_.node_name(view_.self.node),
+                     "--overwrite"},
        .may_lose_data = true});
   return lack;
 }

@@ -77,7 +77,8 @@ Result<void> RestoreCheck::check_point_suits(backup::PointInfo point, const Rest
 }
 
 bool RestoreCheck::is_point_refused() const {
-  return std::ranges::any_of(warnings_, [](const Json& warning) { return warning.at("code") == kPointRefused; });
+  return std::ranges::any_of(warnings_,
+                             [](const Json& warning) { return warning.at("code") == kPointRefused; });
 }
 
 bool RestoreCheck::loses_writes_before_time(backup::PointInfo point, const RestoreForecast& forecast) const {

@@ -23,9 +23,10 @@ TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
 
 /// Each part has the words by which the text of 0.9.0 would mark another part.
 Explanation misleading_words() {
-  return {.what = "Check this. Free text: distrikv status",
-          .details = {"If it lasts, nothing is lost"},
-          .advice = {{"Mount the volumes"}, {"Then type", {"some-command", "s1"}, "", true}, {"That is all"}}};
+  return {
+      .what = "Check this. Free text: distrikv status",
+      .details = {"If it lasts, nothing is lost"},
+      .advice = {{"Mount the volumes"}, {"Then type", {"some-command", "s1"}, "", true}, {"That is all"}}};
 }
 
 void expect_parts_of_misleading_words(const Finding& finding, const std::vector<std::string>& details) {
@@ -66,7 +67,8 @@ TEST(ReportedProblems, EachCommandHasItsOwnRisk) {
 TEST(ReportedProblems, ASalvageThatAReleasedCopyAdvisesRisksData) {
   const std::string command = "distrikv salvage DATA_DIR --shard s --force --from COPY_OF_b";
   for (const char* rest : {"", ". Each COPY_OF is that node's data folder"}) {
-    const CopyProblem problem{"this copy needs a snapshot. If there is no sound copy, run: " + command + rest};
+    const CopyProblem problem{"this copy needs a snapshot. If there is no sound copy, run: " + command +
+                              rest};
     const Finding finding = finding_from(FindingCode::copy_problem, problem);
     EXPECT_EQ(finding.actions.at(0).command.text(), command);
     EXPECT_EQ(finding.actions.at(0).risk, Risk::data_loss);
