@@ -28,7 +28,7 @@ if(PROJECT_IS_TOP_LEVEL)
   endif()
   # Invariants are checked by DKV_ASSERT in every build; the libraries' own assert()s are not needed in ours.
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
-  set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g")
+  set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g -fno-omit-frame-pointer")
   if(DKV_SANITIZE)
     set(CMAKE_CXX_FLAGS_DEBUG "-Og -g") # instrumented code compiles in two thirds of the time
   endif()
@@ -115,9 +115,9 @@ target_include_directories(dkv_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_include_directories(dkv_options SYSTEM INTERFACE ${DKV_cppzmq_INCLUDE_DIR} ${DKV_msgpack_INCLUDE_DIR})
 if(DKV_SANITIZE OR (PROJECT_IS_TOP_LEVEL AND NOT DKV_STRICT))
   # The analyses behind warnings take time, and instrumentation causes false ones. Strict builds check the same sources.
-  target_compile_options(dkv_options INTERFACE -w -fno-omit-frame-pointer)
+  target_compile_options(dkv_options INTERFACE -w)
 elseif(PROJECT_IS_TOP_LEVEL)
-  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion -Werror -fno-omit-frame-pointer
+  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion -Werror
     # GCC reports strings inside std::variant and Result as maybe uninitialized where they are not.
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 else()
@@ -129,8 +129,9 @@ if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(dkv_options INTERFACE -Wno-subobject-linkage)
   # With the default of 128 MiB, GCC spends a tenth of its time collecting garbage.
   target_compile_options(dkv_options INTERFACE --param=ggc-min-heapsize=524288)
-  # These passes take time to compile, and save no instructions on the path of a request (scripts/bench --check).
-  target_compile_options(dkv_options INTERFACE -fno-schedule-insns2 -fno-ipa-icf)
+  # These passes take time to compile, and save few instructions on the path of a request (scripts/bench --check).
+  target_compile_options(dkv_options INTERFACE -fno-schedule-insns2 -fno-ipa-icf -fno-tree-pta -fno-gcse -fno-rerun-cse-after-loop
+    -fno-late-combine-instructions)
   # Saves a jump in each call of a shared library, such as memcpy().
   target_compile_options(dkv_options INTERFACE -fno-plt)
 endif()
@@ -138,7 +139,7 @@ target_compile_definitions(dkv_options INTERFACE MSGPACK_NO_BOOST DKV_VERSION="$
 target_link_libraries(dkv_options INTERFACE Threads::Threads)
 if(DKV_SANITIZE)
   # -g1: names and lines, which is what reports show; full debug information doubles the build's time.
-  target_compile_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE} -fno-sanitize-recover=all -g1)
+  target_compile_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE} -fno-sanitize-recover=all -g1 -fno-omit-frame-pointer)
   target_link_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE})
   if(DKV_SANITIZE MATCHES "undefined")
     # Checks of every access to a member, a quarter of the time to compile, that find nothing here which the others
@@ -147,17 +148,34 @@ if(DKV_SANITIZE)
   endif()
 endif()
 
-# dkv_library(NAME SOURCES a.cpp b.cpp [LINKS x] [USES y]): one library per folder. LINKS are part of
-# its headers' contract, USES are its own business.
+# dkv_unit(NAME): a static library, unless an earlier folder has made it. In a unity build, it is one compiler run.
+function(dkv_unit NAME)
+  if(NOT TARGET ${NAME})
+    add_library(${NAME} STATIC)
+  endif()
+endfunction()
+
+# dkv_library(NAME SOURCES a.cpp b.cpp [COMPILED_WITH unit c.cpp] [LINKS x] [USES y]): one library per folder. LINKS are
+# part of its headers' contract, USES are its own business. A unity build compiles the sources of COMPILED_WITH as a part
+# of that other library, whose optimization level suits them better.
 function(dkv_library NAME)
-  cmake_parse_arguments(ARG "" "" "SOURCES;LINKS;USES" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;COMPILED_WITH;LINKS;USES" ${ARGN})
   if(DKV_JOINED)
     add_library(${NAME} INTERFACE)
     target_link_libraries(${NAME} INTERFACE ${DKV_JOINED})
     set(NAME ${DKV_JOINED})
-    target_sources(${NAME} PRIVATE ${ARG_SOURCES})
-  else()
-    add_library(${NAME} STATIC ${ARG_SOURCES})
+    list(REMOVE_ITEM ARG_LINKS ${NAME})
+  endif()
+  dkv_unit(${NAME})
+  target_sources(${NAME} PRIVATE ${ARG_SOURCES})
+  list(POP_FRONT ARG_COMPILED_WITH unit)
+  if(unit AND CMAKE_UNITY_BUILD)
+    dkv_unit(${unit})
+    target_sources(${unit} PRIVATE ${ARG_COMPILED_WITH})
+    target_link_libraries(${unit} PRIVATE ${NAME} ${ARG_USES})
+    target_link_libraries(${NAME} PRIVATE ${unit})
+  elseif(unit)
+    target_sources(${NAME} PRIVATE ${ARG_COMPILED_WITH})
   endif()
   target_include_directories(${NAME} PUBLIC ${PROJECT_SOURCE_DIR})
   target_compile_features(${NAME} PUBLIC cxx_std_23)
@@ -172,7 +190,7 @@ endfunction()
 macro(dkv_join NAME)
   if(CMAKE_UNITY_BUILD)
     set(DKV_JOINED ${NAME})
-    add_library(${NAME} STATIC)
+    dkv_unit(${NAME})
   endif()
 endmacro()
 
@@ -195,6 +213,24 @@ function(dkv_program NAME)
   endif()
 endfunction()
 
+# dkv_precompile(NAME LEVEL HEADERS a.hpp TARGETS x y): in a unity build, these targets, which have that optimization
+# level, parse their common headers once. GCC accepts a precompiled header only with the options that it was made with.
+function(dkv_precompile NAME LEVEL)
+  cmake_parse_arguments(ARG "" "" "HEADERS;TARGETS" ${ARGN})
+  if(NOT CMAKE_UNITY_BUILD OR DKV_SANITIZE)
+    return()
+  endif()
+  file(CONFIGURE OUTPUT ${NAME}.cpp CONTENT "")
+  add_library(${NAME} OBJECT ${PROJECT_BINARY_DIR}/${NAME}.cpp)
+  target_link_libraries(${NAME} PRIVATE dkv_options nlohmann_json::nlohmann_json)
+  target_compile_options(${NAME} PRIVATE ${LEVEL})
+  target_precompile_headers(${NAME} PRIVATE <algorithm> <atomic> <charconv> <chrono> <condition_variable> <deque> <filesystem>
+    <functional> <map> <memory> <mutex> <random> <set> <thread> <unordered_map> actors/runtime/message.hpp ${ARG_HEADERS})
+  foreach(target ${ARG_TARGETS})
+    target_precompile_headers(${target} REUSE_FROM ${NAME})
+  endforeach()
+endfunction()
+
 # Linking goes only downward: messages <- topology <- actors <- gateway.
 add_subdirectory(messages)
 add_subdirectory(topology)
@@ -203,6 +239,10 @@ if(DKV_PROGRAMS)
 endif()
 add_subdirectory(gateway)
 if(DKV_PROGRAMS)
+  dkv_precompile(dkv_hot_headers ""
+    TARGETS dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_formats dkv_backup_parts dkv_request_path distrikv)
+  dkv_precompile(dkv_cold_headers -Og HEADERS <nlohmann/json.hpp>
+    TARGETS dkv_node_actors dkv_emergencies dkv_node_parts dkv_node_server dkv_cli_control)
   # The load test is for users too: it needs nothing that only the tests need.
   add_subdirectory(tests/bench)
 endif()

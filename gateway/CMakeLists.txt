@@ -2,10 +2,12 @@ add_subdirectory(client)
 if(DKV_PROGRAMS)
   add_subdirectory(text)
   add_subdirectory(server/ui)
-  add_subdirectory(recovery/recover)
   add_subdirectory(cli)
-  add_subdirectory(recovery/salvage) # not joined, because the node's sandbox forbids some of its system calls
-  dkv_cold(dkv_salvage -O1)
+
+  dkv_join(dkv_emergencies) # apart from the node, whose sandbox forbids some system calls of a salvage
+  add_subdirectory(recovery/recover)
+  add_subdirectory(recovery/salvage)
+  dkv_cold(dkv_emergencies -Og)
 
   dkv_join(dkv_formats)
   add_subdirectory(common/queue)
@@ -26,7 +28,6 @@ if(DKV_PROGRAMS)
   dkv_cold(dkv_node_parts -Og)
 
   dkv_join(dkv_node_server) # apart, or the CLI would link the HTTP server and need its libraries
-  add_subdirectory(server/http/admin)
   add_subdirectory(server/node)
   dkv_cold(dkv_node_server -Og)
 endif()

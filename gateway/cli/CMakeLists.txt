@@ -21,7 +21,7 @@ add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console
   long_task.cpp shell_command.cpp data/batch_command.cpp data/call_settings.cpp data/export_failure.cpp data/key_commands.cpp
   data/key_reads.cpp data/watch_command.cpp restore/first_admin.cpp restore/new_epochs.cpp restore/restore_command.cpp
   restore/restore_job.cpp restore/restore_time.cpp restore/setting_differences.cpp restore/undo_command.cpp
-  restore/undo_receipts.cpp backup/backup_commands.cpp backup/backup_run.cpp backup/history_command.cpp backup/point_choice.cpp
+  restore/restore_check.cpp restore/undo_receipts.cpp backup/backup_commands.cpp backup/backup_run.cpp backup/history_command.cpp backup/point_choice.cpp
   backup/temporary_backup.cpp)
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
@@ -31,12 +31,12 @@ dkv_program(distrikv
     data/record_format.cpp data/record_reader.cpp data/record_sink.cpp data/foreign_formats.cpp data/packed_records.cpp
     data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp data/range_snapshot.cpp data/set_aside_command.cpp
     data/range_watch.cpp data/snapshot_entry.cpp data/snapshot_records.cpp
-    data/table_records.cpp data/text_input.cpp restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
+    data/table_records.cpp data/text_input.cpp restore/key_comparison.cpp restore/undo_file.cpp
     restore/live_restore.cpp restore/undo_format.cpp restore/undo_reader.cpp restore/cluster_restore.cpp restore/last_values.cpp
     restore/prefix_restore.cpp restore/record_writer.cpp restore/rollback_plan.cpp backup/backup_link.cpp
     backup/history_format.cpp backup/point_reads.cpp backup/history_summary.cpp backup/known_keys.cpp
   USES dkv_cli_control ${libraries}
-  HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
+  HOT dkv_messages dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions RENAME _distrikv)

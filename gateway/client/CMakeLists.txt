@@ -4,7 +4,7 @@ dkv_library(dkv_client
           requests/guard_queue.cpp watches/http_connection.cpp watches/http_reply.cpp watches/http_requester.cpp requests/pending_batches.cpp requests/questions.cpp requests/recovery.cpp requests/reply_handler.cpp requests/retry_queue.cpp
           routing/route_table.cpp requests/scan_round.cpp routing/seed_survey.cpp requests/sender.cpp routing/topology_source.cpp transaction.cpp watch.cpp watches/watch_nodes.cpp
           lease.cpp leases/lease_state.cpp leases/renewer.cpp wait.cpp watches/waiting_node.cpp
-  LINKS dkv_topology
+  LINKS dkv_messages dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 add_library(distrikv::client ALIAS dkv_client)
 # Users link these into shared libraries too. Without the option, that would prevent inlining.

@@ -216,10 +216,10 @@ Struct read_fields(Unpacker& in) {
 template <class... Kinds>
 void read_alternative(Unpacker& in, std::uint64_t number, std::variant<Kinds...>& into) {
   using Reader = std::variant<Kinds...> (*)(Unpacker&);
-  static constexpr std::array<Reader, sizeof...(Kinds)> kReaders{
+  static constexpr std::array<Reader, sizeof...(Kinds)> kKindReaders{
       [](Unpacker& from) { return std::variant<Kinds...>(read_fields<Kinds>(from)); }...};
-  if (number == 0 || number > kReaders.size()) return in.fail();
-  into = kReaders[number - 1](in);
+  if (number == 0 || number > kKindReaders.size()) return in.fail();
+  into = kKindReaders[number - 1](in);
 }
 
 std::string encode_fields(const auto& value) {

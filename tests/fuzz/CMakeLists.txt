@@ -20,7 +20,7 @@ endfunction()
 foreach(library dkv_messages dkv_topology dkv_text)
   get_target_property(sources ${library} SOURCES)
   get_target_property(folder ${library} SOURCE_DIR)
-  list(TRANSFORM sources PREPEND ${folder}/)
+  list(TRANSFORM sources PREPEND ${folder}/ REGEX "^[^/]") # those of other folders are absolute
   decoders(${library} ${sources})
 endforeach()
 set(http ${PROJECT_SOURCE_DIR}/gateway/server/http)

@@ -13,6 +13,10 @@
 
 namespace dkv::http {
 
+/// On one line, unless `indent` is given.
+std::string json_text(const nlohmann::ordered_json& json, int indent = -1);
+nlohmann::ordered_json error_object(std::string_view code, std::string_view message);
+
 /// The HTTP status that says best what a client can do about an error.
 int http_status(Errc code);
 /// {"error":{"code":…,"message":…}}

@@ -3,4 +3,3 @@ dkv_library(dkv_recover
     replacement_plan.cpp surviving_history.cpp
   LINKS dkv_diagnosis dkv_restore
   USES dkv_actors dkv_planners)
-dkv_cold(dkv_recover -Og)

@@ -2,6 +2,12 @@ if(TARGET PkgConfig::uring)
   set(uring PkgConfig::uring)
 endif()
 
+# /v1/openapi.json, as a text of the program.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS openapi.json)
+file(READ openapi.json openapi)
+string(CONFIGURE "${openapi}" DKV_OPENAPI @ONLY)
+configure_file(admin/openapi.cpp.in openapi.cpp @ONLY)
+
 dkv_library(dkv_http
   SOURCES api.cpp routes.cpp
     access/authenticator.cpp access/watch_cookie.cpp
@@ -19,5 +25,9 @@ dkv_library(dkv_http
     kv/prefix_waits.cpp server/pressure.cpp queues/queue_takes.cpp server/request_reader.cpp server/responder.cpp server/scan_threads.cpp
     server/server.cpp server/slow_requests.cpp
     server/socket_batch.cpp kv/stream_output.cpp kv/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp kv/waits.cpp server/workers.cpp
+  COMPILED_WITH dkv_node_server # the handlers that mostly wait for other nodes
+    admin/dashboard.cpp admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/node_channel.cpp admin/quotas.cpp admin/users.cpp
+    files/file_lock.cpp queues/dead_jobs.cpp queues/job_by_id.cpp queues/job_finder.cpp queues/job_list.cpp queues/queue_handlers.cpp
+    queues/queue_list.cpp queues/queue_metrics.cpp ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp
   LINKS dkv_json dkv_queue dkv_messages dkv_topology dkv_runtime
-  USES dkv_http_admin dkv_coordinator dkv_text PkgConfig::fmt PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json ${uring})
+  USES dkv_admin dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::fmt PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json ${uring})
