@@ -86,6 +86,7 @@ Json names(const Topology& topology, const std::vector<NodeId>& ids) {
 
 Json keeper_names(const Topology& topology) {
   std::vector<NodeId> nodes;
+  nodes.reserve(topology.keepers.size());
   for (const Keeper& keeper : topology.keepers) nodes.push_back(keeper.node);
   return names(topology, nodes);
 }
