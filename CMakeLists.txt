@@ -231,7 +231,10 @@ function(dkv_precompile NAME LEVEL)
   endforeach()
 endfunction()
 
-# Linking goes only downward: messages <- topology <- actors <- gateway.
+# The optimized libraries of the actors, which a program that runs them names as HOT.
+set(DKV_HOT_ACTORS dkv_messages dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles)
+
+# Sources depend only downward: messages <- topology <- actors <- gateway. In a unity build, COMPILED_WITH also links upward.
 add_subdirectory(messages)
 add_subdirectory(topology)
 if(DKV_PROGRAMS)

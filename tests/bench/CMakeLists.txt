@@ -5,8 +5,7 @@ if("crypto" IN_LIST httplib_STATIC_LIBRARIES)
 endif()
 dkv_program(backup_day SOURCES backup_day.cpp USES dkv_backup_folder)
 target_link_options(backup_day PRIVATE LINKER:--defsym=fsync=skip_sync,--defsym=fdatasync=skip_sync)
-dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors CLI11::CLI11
-  HOT dkv_messages dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles)
+dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors CLI11::CLI11 HOT ${DKV_HOT_ACTORS})
 dkv_program(distrikv-calls SOURCES applications/calls.cpp USES dkv_client)
 dkv_program(distrikv-load
   SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp tls.cpp

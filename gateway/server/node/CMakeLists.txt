@@ -13,5 +13,5 @@ dkv_library(dkv_daemon
   SOURCES daemon.cpp logging.cpp options.cpp settings.cpp
   USES dkv_node dkv_text CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
 dkv_program(distrikvd SOURCES main.cpp memory/large_blocks.cpp USES dkv_daemon
-  HOT dkv_messages dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_client dkv_request_path dkv_formats)
+  HOT ${DKV_HOT_ACTORS} dkv_client dkv_request_path dkv_formats)
 install(TARGETS distrikvd)
