@@ -9,7 +9,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/outcome_view.hpp"
 #include "gateway/common/admin/users.hpp"
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"

@@ -11,6 +11,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/common/json/json.hpp"
 #include "gateway/common/program/open_file_limit.hpp"
 #include "gateway/recovery/backup/folder/copy_check.hpp"
 #include "gateway/recovery/backup/folder/folder_check.hpp"
@@ -101,9 +102,7 @@ class BackupCommand final : public Command {
   }
 
  private:
-  static void print_line(const Json& json) {
-    std::puts(json.dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
-  }
+  static void print_line(const Json& json) { std::fputs(http::json_text(json).c_str(), stdout); }
 
   void print_point(bool json) const {
     const auto elapsed =

@@ -2,8 +2,8 @@
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/common/json/json.hpp"
 #include "gateway/recovery/backup/folder/layout.hpp"
-#include "gateway/text/escaping.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/text/list_text.hpp"
 
@@ -25,7 +25,7 @@ std::string history_json(HistoryFormat::Interval interval, const char* event, co
   line.update(fields);
   if (interval.after.number != 0) line["after"] = restore_point_json(interval.after);
   line["point"] = restore_point_json(interval.point);
-  return escape_json_controls(line.dump(-1, ' ', false, Json::error_handler_t::replace)) + '\n';
+  return http::json_text(line);
 }
 
 Json history_key(std::string_view key) {

@@ -8,7 +8,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/outcome_view.hpp"
 #include "gateway/common/diagnosis/findings/quota_findings.hpp"
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/text/quota_text.hpp"
 
 namespace dkv::cli {

@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "topology/generate.hpp"
 #include "topology/lineage.hpp"
 #include "topology/toml.hpp"

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "gateway/cli/console.hpp"
+#include "gateway/common/json/json.hpp"
 #include "messages/codec/pack.hpp"
 #include "topology/access/keys.hpp"
 
@@ -29,7 +30,7 @@ std::string failure_record(const Error& error, Format format) {
     return record;
   }
   const Json record{{kFailureField, {{"code", std::string(name_of(error.code))}, {"message", message}}}};
-  return record.dump(-1, ' ', false, Json::error_handler_t::replace) + '\n';
+  return http::json_text(record);
 }
 
 /// The output may stop within a record, which `import` refuses too.

@@ -10,6 +10,7 @@
 #include "gateway/common/diagnosis/measures/port_probe.hpp"
 #include "gateway/common/diagnosis/report.hpp"
 #include "gateway/common/diagnosis/traffic.hpp"
+#include "gateway/common/json/json.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv {
@@ -33,10 +34,6 @@ constexpr std::chrono::milliseconds kLeastSampledTime{500};
 std::uint64_t report_clock_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
-}
-
-std::string response_body(const nlohmann::ordered_json& json) {
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
 }  // namespace
@@ -92,7 +89,7 @@ Result<std::string> ClusterMonitor::slow_requests(bool with_keys) {
   } while (!slowness_);
   const auto nodes = slowness_;
   lock.unlock();
-  return response_body(slow_json(*nodes, with_keys));
+  return http::json_text(slow_json(*nodes, with_keys));
 }
 
 Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
@@ -111,7 +108,7 @@ Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
   }
   const auto nodes = traffic_;
   lock.unlock();
-  return response_body(top_json(*nodes, limit, with_keys));
+  return http::json_text(top_json(*nodes, limit, with_keys));
 }
 
 std::shared_ptr<const std::vector<NodeTraffic>> ClusterMonitor::refresh_traffic(const ClusterView& view) {
@@ -171,7 +168,7 @@ Result<ClusterReport> ClusterMonitor::query(bool with_requests) {
                          {"to", entry.to},
                          {"epoch", entry.epoch}});
   }
-  ClusterReport result{response_body(json)};
+  ClusterReport result{http::json_text(json)};
   for (const Answer& answer : view->answers)
     result.nodes.push_back(
         {answer.node->name, answer.status.has_value(), answer.status && answer.status->isolated});

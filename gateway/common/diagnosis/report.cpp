@@ -13,7 +13,7 @@
 #include "gateway/common/diagnosis/measures/primary_spread.hpp"
 #include "gateway/common/diagnosis/measures/tolerance.hpp"
 #include "gateway/common/diagnosis/measures/write_risk.hpp"
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/compat.hpp"
 #include "topology/stand_ins.hpp"

@@ -1,4 +1,5 @@
-// The functions of json.hpp that describe a node, the cluster, users and quotas.
+#include "gateway/common/json/cluster_json.hpp"
+
 #include <cinttypes>
 #include <cstdio>
 #include <nlohmann/json.hpp>

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"

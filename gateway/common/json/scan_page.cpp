@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "gateway/common/json/json.hpp"
 #include "gateway/common/json/json_writer.hpp"
 #include "gateway/common/json/value_writer.hpp"
 #include "topology/access/keys.hpp"
@@ -57,7 +58,7 @@ std::string removed_json(const RemovedKeys& removed, bool has_more_queues) {
   if (!removed.spared_queues.empty()) json["spared_queues"] = removed.spared_queues;
   if (has_more_queues) json["more_spared_queues"] = true;
   if (!removed.cursor.empty()) json["cursor"] = to_hex(removed.cursor);
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
+  return json_text(json);
 }
 
 }  // namespace dkv::http

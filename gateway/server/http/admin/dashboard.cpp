@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/server/http/admin/ask_node.hpp"
 #include "gateway/server/http/kv/scan.hpp"
 #include "gateway/server/ui/files.hpp"

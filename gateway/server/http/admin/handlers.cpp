@@ -1,6 +1,6 @@
 #include "gateway/server/http/admin/handlers.hpp"
 
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/server/http/admin/ask_node.hpp"
 #include "gateway/server/http/admin/openapi.hpp"
 #include "messages/authorizer.hpp"

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 
+#include "gateway/common/json/cluster_json.hpp"
 #include "gateway/common/json/json.hpp"
 #include "gateway/common/json/prefix_usage.hpp"
 #include "gateway/server/http/admin/ask_node.hpp"
@@ -106,7 +107,7 @@ Answer handle_list_quotas(const Context& context, const Request& request, const 
   const auto quotas = visible_quotas(context, request.caller);
   if (!quotas) return answer_to(quotas.error());
   const nlohmann::ordered_json json{{"quotas", quotas_json(*quotas, false)}};
-  return json_answer(escape_json_controls(json.dump()) + '\n');
+  return json_answer(json_text(json));
 }
 
 Answer handle_set_quota(const Context& context, const Request& request, const Target& target) {
@@ -134,7 +135,7 @@ Answer handle_usage(const Context& context, const Request& request, const Target
   const auto visible = visible_quotas(context, request.caller);
   if (!visible) return answer_to(visible.error());
   const std::vector<Quota> quotas = quotas_touching(*visible, usage->total().name);
-  return json_answer(escape_json_controls(usage_json(*usage, quotas).dump()) + '\n');
+  return json_answer(json_text(usage_json(*usage, quotas)));
 }
 
 }  // namespace dkv::http

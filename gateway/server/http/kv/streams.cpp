@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include <vector>
 
-#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/cluster_json.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/watch_progress.hpp"
 #include "topology/token_mark.hpp"
