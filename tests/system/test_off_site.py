@@ -20,8 +20,8 @@ ACCOUNTS = 10
 LARGE_BYTES = 8 << 20
 
 
-def manual_block(text: str) -> str:
-    [block] = (block for block in Page(ROOT / "gateway/docs/backup.md").blocks("sh") if text in block)
+def manual_block(text: str, page: str = "gateway/docs/backup.md") -> str:
+    [block] = (block for block in Page(ROOT / page).blocks("sh") if text in block)
     return block
 
 
@@ -263,7 +263,7 @@ class Pruning(OffSiteTest):
         self.assertEqual(self.restore_from_the_bucket(is_whole=True), {"runs": b"3"})
 
     def test_mistakes_in_the_setup_are_named(self) -> None:
-        recipe, check = manual_block("config create").splitlines()[1], manual_block("obscure ''")
+        recipe, check = manual_block("config create").splitlines()[1], manual_block("obscure ''", "CHANGELOG.md")
         self.assertEqual(self.shell(check).stdout, "")
         self.assertIn("PASSPHRASE: parameter null or not set", self.shell(f"unset PASSPHRASE; {recipe}").stderr)
         self.assertIn("offsite/shop is a local folder, so the copy is not encrypted", self.shell("distrikv-copy-backup backup offsite/shop").stderr)
