@@ -7,6 +7,7 @@ import pty
 import re
 import subprocess
 import tty
+import urllib.request
 
 from distrikv.errors import BadRequest, error_of
 from one_node import PROGRAMS, OneNodeTest
@@ -41,6 +42,15 @@ class TerminalTest(OneNodeTest):
                 self.assertNotRegex(shown, CONTROLS)
                 record = json.JSONDecoder().raw_decode(shown, shown.index("{"))[0]
                 self.assertEqual(record.get("results", [record])[0]["value"], HOSTILE + "\n\tend")
+
+    def test_the_spared_queues_of_a_range_delete_are_escaped(self):
+        name = "jobs/\x9b2J\u202e"
+        self.distrikv("queue", "add", name, "value")
+        request = urllib.request.Request(f"http://{self.node.partition(':')[0]}:8080/v1/kv?prefix=jobs/", method="DELETE")
+        with urllib.request.urlopen(request, timeout=60) as reply:
+            body = reply.read().decode()
+        self.assertNotRegex(body, CONTROLS)
+        self.assertEqual(json.loads(body)["spared_queues"], [name])
 
     def test_status_is_narrow_only_on_a_terminal(self):
         def columns(shown):
