@@ -8,6 +8,7 @@
 #include <iostream>
 #include <unistd.h>
 
+#include "gateway/common/json/json.hpp"
 #include "gateway/text/escaping.hpp"
 #include "topology/access/keys.hpp"
 
@@ -84,9 +85,8 @@ int report(const Error& error, bool json) {
 int conclude(const Result<int>& result, bool json) { return result ? *result : report(result.error(), json); }
 
 void print(const Json& json) {
-  const std::string text = json.dump(2, ' ', false, Json::error_handler_t::replace);
   erase_progress_line();
-  std::puts(escape_json_controls(text).c_str());
+  std::fputs(http::json_text(json, 2).c_str(), stdout);
 }
 
 int print_answer(bool json, const Json& fields, const std::string& text) {

@@ -6,7 +6,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/client/watch.hpp"
-#include "gateway/text/escaping.hpp"
+#include "gateway/common/json/json.hpp"
 #include "gateway/text/json_bytes.hpp"
 
 namespace dkv::cli {
@@ -41,7 +41,7 @@ void print_json(const WatchEvent& event, bool keys_only, const std::string& plac
   }
   if (!event.text.empty()) json["message"] = event.text;
   json["place"] = place;
-  std::puts(escape_json_controls(json.dump()).c_str());
+  std::fputs(http::json_text(json).c_str(), stdout);
 }
 
 void print_line(const WatchEvent& event, bool keys_only) {
