@@ -7,7 +7,6 @@ import pty
 import re
 import subprocess
 import tty
-import urllib.request
 
 from distrikv.errors import BadRequest, error_of
 from one_node import PROGRAMS, OneNodeTest
@@ -46,9 +45,7 @@ class TerminalTest(OneNodeTest):
     def test_the_spared_queues_of_a_range_delete_are_escaped(self):
         name = "jobs/\x9b2J\u202e"
         self.distrikv("queue", "add", name, "value")
-        request = urllib.request.Request(f"http://{self.node.partition(':')[0]}:8080/v1/kv?prefix=jobs/", method="DELETE")
-        with urllib.request.urlopen(request, timeout=60) as reply:
-            body = reply.read().decode()
+        body = self.cluster.http("a", "DELETE", "/v1/kv?prefix=jobs/").body.decode()
         self.assertNotRegex(body, CONTROLS)
         self.assertEqual(json.loads(body)["spared_queues"], [name])
 
