@@ -7,6 +7,7 @@ For the work "web", it starts a service instead, and prints its port.
 """
 
 import json
+import os
 import shutil
 import sys
 from pathlib import Path
@@ -85,7 +86,9 @@ def prepare_python(name: str, program: str = "calls.py") -> Prepared:
 
 def prepare_node(folder: Path, program: str, *packages: str, release: str | None = None) -> Prepared:
     if release:
-        run(["npm", "pack", "--pack-destination", str(folder), str(unpack(release, "typescript", folder / "client"))])
+        run([str(GATEWAY / "typescript/install-libraries")])
+        with_tsc = f"PATH={GATEWAY}/typescript/node_modules/.bin:{os.environ['PATH']}"
+        run(["env", with_tsc, "npm", "pack", "--pack-destination", str(folder), str(unpack(release, "typescript", folder / "client"))])
     else:
         run([str(GATEWAY.parent / "scripts/package"), "--npm", "--out", str(folder)])
     # Without --legacy-peer-deps, connect-redis would bring a second Redis client.
