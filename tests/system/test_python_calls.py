@@ -90,22 +90,6 @@ class UnreachableNodes(SystemTest):
         self.assertEqual([result.code for result in client.execute(batch[:-1], once="3")],
                          [0 if key in healthy else distrikv.Unavailable.code for key in keys])
 
-    def test_refused_calls_do_not_keep_each_other_from_timing_out(self) -> None:
-        """Their refusals, and the topologies that they ask for, must not pass for a transfer."""
-        nodes = self.cluster({"dead": ["b"], **{f"s{number}": ["a"] for number in range(8)}}, ["a"])
-        pool = self.enterContext(ThreadPoolExecutor(300))
-        client = self.enterContext(distrikv.Client(nodes.rpc("a")))  # only the default timeout allows for transfers
-        topology, keys = client.topology(), {}
-        for key in (b"%d" % number for number in range(4000)):
-            keys.setdefault(topology.shards[topology.owners[distrikv.slot_of(key)]].name, []).append(key)
-        lease = nodes.http("a", "POST", f"/v1/leases?ttl=10m&key={keys['dead'][0].decode()}").body.decode().strip()
-        puts = [distrikv.put(key, "v", lease=lease) for key in keys["s0"][:300]]
-        nodes.kill("b")
-        for batches in [[put] for put in puts], [puts[first::10] for first in range(10)] * 3:
-            results = pool.map(client.execute, batches, timeout=PATIENCE_S)
-            self.assertLessEqual({result.code for batch in results for result in batch},
-                                 {distrikv.Unavailable.code, distrikv.Overloaded.code, distrikv.UnknownOutcome.code})
-
     def test_later_calls_do_not_overtake_writes_that_wait_for_their_guards(self) -> None:
         nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         client = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S))

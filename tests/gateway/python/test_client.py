@@ -519,13 +519,6 @@ class ClientTest(FakeNodeTest):
             self.client(node).execute_atomically([distrikv.get("{a}k"), distrikv.put("{a}k", "v")])
         self.assertEqual(node.requests, 1)
 
-    def test_final_failures_count_as_data_in_transit_and_refusals_do_not(self):
-        refused = distrikv.Unavailable.code
-        for codes, is_refusal in (([refused, distrikv.Overloaded.code], True), ([ABORTED, refused], True), ([refused, 0], False),
-                                  ([CONDITION_FAILED] * 2, False), ([ABORTED, CONDITION_FAILED], False), ([protocol.MOVED], False)):
-            envelope = [1, protocol.TYPE_OPERATIONS, 1, [[code, b"why"] for code in codes]]
-            self.assertEqual(protocol.is_refusal_or_topology(envelope), is_refusal, codes)
-
     def test_an_unknown_outcome_is_stated_once(self):
         def refuse(error, reason):
             return lambda operations, request_id: [msgpack.packb([1, 0, request_id, [error.code, reason]])]

@@ -106,6 +106,7 @@ class Call:
     moves = 0
     refresh = False
     has_refused_write = False  # the last reply was a refusal, and no write is in doubt
+    long_refused: FrozenSet[int] = frozenset()  # places that nodes have refused as unavailable for a whole timeout
     lacks_outcome_space = False  # a node would accept its writes only without their numbers
     paused_at = math.inf  # when the present pause began
     asked_at = 0.0  # the topology, in doubt
@@ -142,6 +143,7 @@ class Call:
         self.writes_as_one = atomic and any(one.code not in READS for one in operations)
         self.results: List[Any] = [None] * len(operations)  # each becomes a Result
         self.last: Dict[int, Result] = {}  # why an unfinished operation's last try failed
+        self.refused_at: Dict[int, float] = {}  # by place: when a node first answered Unavailable
         self.flights: Dict[int, Flight] = {}
         self.landed: List[int] = []  # the request ids of earlier flights
         self.overdue: Dict[int, Flight] = {}  # those that were sent again for lack of an answer, which may still come
@@ -550,6 +552,8 @@ class Call:
         if request_id in self.overdue:
             if isinstance(body, list) and all(one.code in _OUTCOMES for one in body):
                 self.late_answers = [*self.late_answers, (flight, body)]
+            elif isinstance(body, (list, Refusal)):
+                self._note_refusals(flight, body if isinstance(body, list) else [Result(body.code)] * len(flight.places))
             return
         if self.late_answers:
             self._keep_late_results()
@@ -616,6 +620,7 @@ class Call:
             self._note_failure(flight, result.message if result.moved is None else f"redirected to {result.moved.rpc}")
             self._again(place, result, told)
         self._note_doubt(flight, unanswered)
+        self._note_refusals(flight, results)
         self.has_refused_write = refused and not moved and not self.unanswered and any(map(self._may_write, flight.codes))
         self.moves += moved
         if refused or self.moves > _MOVES_AT_ONCE:
@@ -714,6 +719,11 @@ class Call:
             self.window_ends = min(self.window_ends, flight.sent + ONCE_WINDOW)
             self.deadline = min(self.deadline, self.window_ends)
 
+    def _note_refusals(self, flight: Flight, results: List[Result]) -> None:
+        if refused := [place for place, result in zip(flight.places, results) if result.code == Unavailable.code]:
+            now, places = monotonic(), flight.places if self.atomic else refused
+            self.long_refused |= {place for place in places if now >= self.refused_at.setdefault(place, now) + self.cluster.timeout}
+
     def _earlier_refusal(self, endpoint: str) -> Optional[str]:
         """The message for a timeout, if the node has refused an attempt of this call."""
         for request_id in reversed(self.landed):
@@ -729,8 +739,10 @@ class Call:
         return self.deadline
 
     def _follow_transfers(self) -> bool:
-        """Restarts the default timeout while data is in transit. Returns whether the call has time left."""
-        if any([flight.is_in_transit() for flight in self.flights.values()]):
+        """Restarts the default timeout while data is in transit. Returns whether the call has time left.
+
+        Operations that have long been refused gain no time, because retries and refusals are in transit too."""
+        if any([flight.is_in_transit() and not self.long_refused.issuperset(flight.places) for flight in self.flights.values()]):
             self.deadline = self.cluster.extended(self.deadline, self.began)
         return monotonic() < self.deadline
 
