@@ -36,10 +36,17 @@ class PythonRefusals(SlowLinkTest):
         self.link.mbit_per_s = self.MBIT_PER_S
         self.assert_time_out([[distrikv.put(self.key, self.value[:300_000], lease=self.lease)]])
 
-    def test_a_large_put_that_was_refused_once_has_time_for_its_retry(self) -> None:
+    def test_a_large_put_survives_two_outages(self) -> None:
+        def await_uploads(count: float) -> None:
+            eventually(lambda: self.link.to_nodes.bytes > count * self.VALUE_BYTES, f"the value was sent {count} times")
+        client = self.enterContext(distrikv.Client(self.nodes.rpc("a"), exactly_once=False))  # it retries only after a refusal
         self.link.mbit_per_s = self.MBIT_PER_S
-        put = self.pool.submit(self.client.put, self.key, self.value, lease=self.lease)
-        eventually(lambda: self.link.to_nodes.bytes > 1.1 * self.VALUE_BYTES, "the retry is on its way")
+        put = self.pool.submit(client.put, self.key, self.value, lease=self.lease)
+        await_uploads(1.1)
+        self.link.start_nodes(self.nodes, "b")
+        await_uploads(1.5)
+        self.nodes.kill("b")
+        await_uploads(2.05)
         self.link.start_nodes(self.nodes, "b")
         put.result(PATIENCE_S)
 
