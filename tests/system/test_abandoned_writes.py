@@ -55,23 +55,44 @@ def new_keys_of(cluster: Cluster, node: str) -> Iterator[str]:
 
 
 class AbandonedWrites(SystemTest):
-    def test_a_put_that_waited_for_a_quota_stays_dropped(self) -> None:
+    def start_with_uncounted_quota(self) -> tuple[Cluster, str, str, str]:
+        """Returns three keys of node a too. The last one holds OLD, and a put that makes any of them grow waits."""
         cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["c"]})
         cluster.wait_healthy()
-        direct, forwarded, other = itertools.islice(new_keys_of(cluster, "a"), 3)
+        first, second, other = itertools.islice(new_keys_of(cluster, "a"), 3)
         cluster.kill("c")
         with putting(cluster, "a", f"/v1/quotas/app/?size={LIMIT}B"):  # its answer would wait for the dead shard
             eventually(lambda: b"app/" in cluster.http("a", "GET", "/v1/quotas").body, "the quota is stored")
         self.assertEqual(cluster.http("a", "PUT", other, OLD).status, 200)
+        return cluster, first, second, other
 
+    def require_no_answer(self, client: http.client.HTTPConnection, seconds: float) -> None:
+        if select.select([client.sock], [], [], seconds)[0]:
+            self.skipTest("the machine was so slow that the quota no longer waits for the dead shard")
+
+    def raise_quota(self, cluster: Cluster, other: str) -> None:
+        with putting(cluster, "a", f"/v1/quotas/app/?size={1000 * LIMIT}B"):
+            for _ in range(20):  # a repeated put would have run by then
+                eventually(lambda: cluster.http("b", "PUT", other, 2 * OLD).status == 200, "writes run again")
+
+    def test_a_put_that_waited_for_a_quota_stays_dropped(self) -> None:
+        cluster, direct, forwarded, other = self.start_with_uncounted_quota()
         for node, target in ("a", direct), ("b", forwarded):
             with putting(cluster, node, target, OLD) as client:
-                if select.select([client.sock], [], [], 0.5)[0]:
-                    self.skipTest("the machine was so slow that the quota no longer waits for the dead shard")
+                self.require_no_answer(client, CLIENT_TIMEOUT_S)
             self.assertEqual(cluster.http("a", "PUT", target, b"new").status, 200)  # it does not grow
-        with putting(cluster, "a", f"/v1/quotas/app/?size={1000 * LIMIT}B"):
-            eventually(lambda: cluster.http("b", "PUT", other, 2 * OLD).status == 200, "writes run again")
+        self.raise_quota(cluster, other)
         self.assertEqual([cluster.http("a", "GET", target).body[:9] for target in (direct, forwarded)], [b"new", b"new"])
+
+    def test_a_busy_forwarder_does_not_repeat_it(self) -> None:
+        cluster, forwarded, small, other = self.start_with_uncounted_quota()
+        with putting(cluster, "b", forwarded, OLD) as client:
+            self.require_no_answer(client, CLIENT_TIMEOUT_S / 2)
+            client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
+            self.assertEqual(cluster.http("b", "PUT", small).status, 200)  # b looks for abandoned requests now, and not again for 0.1 s
+        self.assertEqual(cluster.http("a", "PUT", forwarded, b"new").status, 200)
+        self.raise_quota(cluster, other)
+        self.assertEqual(cluster.http("a", "GET", forwarded).body[:9], b"new")
 
 
 class FrozenNode(SystemTest):

@@ -1,6 +1,7 @@
 // The operations of one submit() or execute(), and their results so far. A *place* is an index into them.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -53,7 +54,8 @@ struct Batch {
   std::size_t value_room = SIZE_MAX;  // for what gets find
   Time began;
   Time deadline;
-  Time cancel_at;  // see Dispatcher::plan_cancel()
+  Time cancel_at;                                // see Dispatcher::plan_cancel()
+  const std::atomic<bool>* abandoned = nullptr;  // likewise
   Overtime overtime;
   Time last_retry;               // see CallOptions
   OnceId once;                   // its writes may be sent again; an atomic batch's name
@@ -92,6 +94,8 @@ struct Batch {
   Share share_of(std::span<const std::uint32_t> places);
   /// Whether it is atomic and writes. Its reads then share the outcome of its writes.
   bool writes_as_one() const;
+  /// Whether no more of it may be sent. A wait does not count, because its withdrawal must reach the shard.
+  bool is_abandoned() const { return abandoned != nullptr && *abandoned && !wait; }
   /// Whether any copy of the shard may answer the operation.
   bool reads_replica(std::uint32_t place) const {
     return read == ReadMode::replica && !writes(operations[place]) && !atomic;

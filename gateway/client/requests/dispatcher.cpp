@@ -102,8 +102,11 @@ void Dispatcher::cancel(Ticket ticket) {
   if (Batch* const batch = batches_.find(ticket)) recovery_.cancel(*batch);
 }
 
-void Dispatcher::plan_cancel(Ticket ticket, Time at) {
-  if (Batch* const batch = batches_.find(ticket)) batch->cancel_at = at;
+void Dispatcher::plan_cancel(Ticket ticket, Time at, const std::atomic<bool>* abandoned) {
+  Batch* const batch = batches_.find(ticket);
+  if (batch == nullptr) return;
+  batch->cancel_at = at;
+  batch->abandoned = abandoned;
 }
 
 std::optional<Time> Dispatcher::extension(Ticket ticket, Clock::duration silence) {
@@ -188,7 +191,7 @@ void Dispatcher::turn(Time until) {
 
 void Dispatcher::close_survey_if_due() {
   if (Clock::now() < survey_.due_at()) return;
-  for (const auto& [seed, reply] : survey_.close()) cluster_.transport().identify(seed, on_topology(reply, seed));
+  for (const auto& [seed, reply] : survey_.close()) identify(seed, on_topology(reply, seed));
 }
 
 Time Dispatcher::next_expiry() const {
@@ -265,7 +268,7 @@ void Dispatcher::on_message(Peer peer, Received message) {
   const auto* topology = std::get_if<rpc::TopologyReply>(&reply->value().body);
   if (topology != nullptr && flight->type == rpc::Type::topology) {
     if (survey_.is_open()) return survey_.add(peer, *topology, Clock::now());
-    return cluster_.transport().identify(peer, on_topology(*topology, peer));
+    return identify(peer, on_topology(*topology, peer));
   }
   replies_.on_reply(*flight, reply->value());
 }
@@ -275,8 +278,13 @@ void Dispatcher::on_identity(Peer peer, const Result<rpc::Reply>& reply) {
   if (error != nullptr && error->code == Errc::unauthenticated)
     return cluster_.transport().log_in_again(peer);
   const auto* topology = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
-  cluster_.transport().identify(peer,
-                                topology != nullptr ? on_topology(*topology, peer) : Membership::unconfirmed);
+  identify(peer, topology != nullptr ? on_topology(*topology, peer) : Membership::unconfirmed);
+}
+
+/// The requests that have waited for the peer leave next.
+void Dispatcher::identify(Peer peer, Membership membership) {
+  if (cluster_.transport().has_unsent(peer)) recovery_.withdraw_abandoned(peer);
+  cluster_.transport().identify(peer, membership);
 }
 
 /// Takes back all that waits for a connection to the peer.

@@ -58,7 +58,9 @@ class Dispatcher {
   /// See Client::cancel().
   void cancel(Ticket ticket);
   /// Says when the caller will cancel the batch, so that no refused write is sent again just before that.
-  void plan_cancel(Ticket ticket, Time at);
+  /// Once another thread sets `abandoned`, the batch is not retried, and what waits for a connection or a guard
+  /// is not sent. That flag may be null, and must last until the batch is complete.
+  void plan_cancel(Ticket ticket, Time at, const std::atomic<bool>* abandoned);
   /// For a caller that keeps its own deadlines. See Recovery::extension().
   std::optional<Time> extension(Ticket ticket, Clock::duration silence);
   bool has_pending() const { return batches_.most_urgent() != nullptr; }
@@ -97,6 +99,7 @@ class Dispatcher {
   bool receive(Time until, std::optional<Peer> only = std::nullopt);
   void on_message(Peer peer, Received message);
   void on_identity(Peer peer, const Result<rpc::Reply>& reply);
+  void identify(Peer peer, Membership membership);
   void on_refused_handshake(Peer peer);
   void on_unreachable(Peer peer);
 

@@ -12,8 +12,8 @@ namespace dkv::client {
 
 class GuardQueue {
  public:
-  /// Called when operations of a batch are ready. It must call `send`, or cancel the batch. It must not
-  /// cause a call of hold() or release().
+  /// Called when operations of a batch are ready. It must call `send`, and must not cause a call of hold() or
+  /// release().
   using OnReady = std::function<void(Ticket, const std::function<void()>& send)>;
 
   /// The references must outlive it.

@@ -135,6 +135,7 @@ Batch& PendingBatches::new_batch(std::size_t operations) {
   batch.began = Clock::now();
   batch.deadline = batch.began + options_.deadline;
   batch.cancel_at = Time::max();
+  batch.abandoned = nullptr;
   batch.overtime = {};
   batch.order.clear();
   batch.order.reserve(operations);

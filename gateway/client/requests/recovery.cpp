@@ -236,6 +236,20 @@ void Recovery::avoid(Peer unreachable) {
   });
 }
 
+void Recovery::withdraw_abandoned(Peer peer) {
+  const auto is_abandoned = [this](const Share& share) {
+    const Batch* batch = batches_.find(share.ticket);
+    return batch != nullptr && batch->is_abandoned();
+  };
+  flights_.remove_if(FlightTable::Scope::all, [&](std::uint64_t id, const Flight& flight) {
+    if (flight.peer != peer || std::ranges::none_of(flight.shares, is_abandoned) ||
+        !transport_.withdraw(peer, id))
+      return false;
+    retry(flight, true);
+    return true;
+  });
+}
+
 /// Remembers which idempotent writes may have been executed.
 void Recovery::retry(const Flight& flight, bool unsent) {
   for (const Share& share : flight.shares) {

@@ -41,6 +41,9 @@ class Recovery {
   void reroute();
   /// Retries the replica reads that wait for this peer, because another replica can serve them.
   void avoid(Peer unreachable);
+  /// Takes back the unsent requests for this peer that hold an abandoned batch. Their other batches are
+  /// retried.
+  void withdraw_abandoned(Peer peer);
   /// Keeps the reason if the reply, which may be late, says `unavailable`. A later timeout of the same batch
   /// reports it, so that a node that refuses slowly does not look dead.
   void note_refusal(Peer peer, const rpc::Reply& reply);

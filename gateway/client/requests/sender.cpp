@@ -34,6 +34,8 @@ bool needs_own_flight(const Batch& batch) {
 void Sender::redispatch(const Share& share) {
   Batch* const batch = batches_.find(share.ticket);
   if (batch == nullptr) return;
+  if (batch->is_abandoned())
+    return batches_.fail(share, {Errc::unavailable, "the client had stopped waiting"}, true);
   const Time pending_at = batch->wait ? batch->wait->pending_at : batch->began;
   const bool is_too_late = batch->once && Clock::now() > pending_at + kOnceWindow;
   if (!is_too_late) return dispatch(*batch, share);

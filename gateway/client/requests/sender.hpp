@@ -32,7 +32,8 @@ class Sender {
 
   /// The share leaves with the next flush() or send_due(), or earlier. Without a topology it waits for one.
   void dispatch(Batch& batch, const Share& share);
-  /// Like dispatch(), for a share that has waited. Fails idempotent writes that are too old to be repeated.
+  /// Like dispatch(), for a share that has waited. Fails idempotent writes that are too old to be repeated,
+  /// and abandoned batches, which could overtake their caller's next write.
   void redispatch(const Share& share);
 
   /// Sends all that has gathered.

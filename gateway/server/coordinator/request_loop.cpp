@@ -227,8 +227,7 @@ void RequestLoop::run() {
       if (!take_incoming()) return fail_all();
       client::Dispatcher client(options_.client);
       client.guarded().on_ready([&](Ticket ticket, const std::function<void()>& send) {
-        const Call& call = *by_ticket_.at(ticket.value)->second.call;
-        call.origin.is_abandoned() ? client.cancel(ticket) : send_apart(client, call.origin.sender, send);
+        send_apart(client, by_ticket_.at(ticket.value)->second.call->origin.sender, send);
       });
       do {
         turn(client);
@@ -270,6 +269,10 @@ bool RequestLoop::take_incoming() {
   for (Pending& pending : incoming) {
     // A request that waits is no load, and one that has been tried may have written.
     const bool takes_turns = !pending.call->request.wait && !pending.is_for_waits && pending.attempt == 0;
+    if (takes_turns && pending.call->origin.is_abandoned()) {
+      return_call(std::move(pending.call), {0, not_started()});
+      continue;
+    }
     const std::uint64_t sender = pending.call->origin.sender;
     if (takes_turns && sender != 0) {
       if (!windows_.may_start(sender) || queued_.size_of(sender) != 0) {
@@ -333,7 +336,7 @@ void RequestLoop::adopt_all(client::Dispatcher& client) {
     const rpc::Request& request = entry.call->request;
     std::tie(entry.ticket, adopted_[entry.attempt]) =
         client.adopt(request.operations, options_for(entry), request.atomic);
-    client.plan_cancel(entry.ticket, entry.deadline);
+    client.plan_cancel(entry.ticket, entry.deadline, entry.call->origin.abandoned.get());
     by_ticket_.emplace(entry.ticket.value, pending);
   }
   for (DirectReply& direct : std::exchange(direct_replies_, {})) {
@@ -383,7 +386,8 @@ void RequestLoop::turn(client::Dispatcher& client) {
   for (Completion& completion : client.poll(wake_at)) {
     const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
     rpc::Request& request = pending->second.call->request;
-    if (auto plain = compat::without_types(request, completion.results)) {
+    auto plain = compat::without_types(request, completion.results);
+    if (plain && !pending->second.call->origin.is_abandoned()) {
       request.operations = std::move(*plain);
       start(client, pending);
     } else {
@@ -437,7 +441,7 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
                                  client::PendingBatches::Storage::borrowed);
   };
   request.operations.size() > 1 ? send_apart(client, entry.call->origin.sender, std::cref(submit)) : submit();
-  client.plan_cancel(entry.ticket, entry.deadline);
+  client.plan_cancel(entry.ticket, entry.deadline, entry.call->origin.abandoned.get());
   by_ticket_.emplace(entry.ticket.value, pending);
   if (request.wait || entry.is_for_waits) waits_[request.request_id] = entry.ticket;
 }

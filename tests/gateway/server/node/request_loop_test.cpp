@@ -2,6 +2,7 @@
 
 #include <condition_variable>
 #include <gtest/gtest.h>
+#include <latch>
 #include <map>
 
 #include "messages/forwarding.hpp"
@@ -212,6 +213,64 @@ TEST_F(RequestLoopTest, StopsRetryingAnAbandonedRequest) {
   while (other_.requests() < 2) std::this_thread::sleep_for(1ms);
   *abandoned_ = true;
   EXPECT_NE(results(1).at(0).code, Errc::ok);
+}
+
+TEST_F(RequestLoopTest, DoesNotStartAnAbandonedWrite) {
+  submit(1, {remote_put_});
+  ASSERT_EQ(results(1).at(0).code, Errc::ok);
+  abandoned_ = std::make_shared<std::atomic<bool>>(true);
+  submit(2, {remote_put_});
+  EXPECT_EQ(results(2).at(0).code, Errc::overloaded);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(RequestLoopTest, DoesNotRepeatAWriteThatWasAbandonedJustBeforeItsRefusal) {
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  other_.set_script([abandoned = abandoned_](const rpc::Request& request) {
+    *abandoned = true;
+    return std::vector{test::refuse_all(request, Errc::overloaded)};
+  });
+  submit(1, {remote_put_});
+  EXPECT_NE(results(1).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(RequestLoopTest, DoesNotRepeatAnAbandonedBatchWithoutItsTypes) {
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  other_.set_script([abandoned = abandoned_](const rpc::Request& request) {
+    *abandoned = true;
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, Error{Errc::too_large, "too many"}})};
+  });
+  loop_.emplace(options_);
+  rpc::Request request;
+  request.request_id = 1;
+  request.atomic = true;
+  request.operations = {remote_get_, remote_put_};
+  request.operations.front().tells_type = true;
+  submit(request);
+  EXPECT_NE(results(1).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(RequestLoopTest, DoesNotSendAWriteThatWasAbandonedJustBeforeItsNodeAnswered) {
+  const auto thaws = std::make_shared<std::latch>(1);
+  other_.set_script([this, thaws](const rpc::Request& request) {
+    thaws->wait();
+    return std::vector{other_.answer(request)};
+  });
+  submit(1, {remote_get_});
+  while (other_.requests() == 0) std::this_thread::sleep_for(1ms);
+  loop_.emplace(options_);  // it cannot confirm the frozen node
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  submit(2, {remote_put_});
+  const auto abandoned = std::exchange(abandoned_, nullptr);
+  submit(3, {{OpCode::put, remote_key_, "awaited"}});
+  submit(4, {local_get_});
+  EXPECT_EQ(results(4).at(0).code, Errc::ok);
+  *abandoned = true;
+  thaws->count_down();
+  EXPECT_EQ(results(2).at(0).code, Errc::unavailable);
+  EXPECT_EQ(results(3).at(0).code, Errc::ok);
 }
 
 TEST_F(RequestLoopTest, ServesAllRequestsOfSendersThatTakeTurns) {
