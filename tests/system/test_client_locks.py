@@ -8,6 +8,7 @@ import sys
 import time
 
 import distrikv
+from key_shards import shard_name
 from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
 from system_test import SystemTest
 
@@ -47,7 +48,7 @@ class ClientLocksTest(SystemTest):
     def keys_of_first_shard(self, count):
         topology = self.client.topology()
         keys = (b"key/%d" % number for number in range(1000))
-        return [key for key in keys if topology.shards[topology.owners[distrikv.slot_of(key)]].name == "s1"][:count]
+        return [key for key in keys if shard_name(topology, key) == "s1"][:count]
 
     def await_waiters(self, count):
         eventually(lambda: self.nodes.metric(self.nodes.primary("s1"), "distrikv_waiting_requests") >= count, f"{count} waiting requests")

@@ -11,8 +11,9 @@ import tempfile
 import unittest
 from unittest import mock
 
-from distrikv import Client, Forbidden, QueueCounts, slot_of
+from distrikv import Client, Forbidden, QueueCounts
 from distrikv.django import Cache
+from key_shards import shard_name
 from manual import Page
 from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
@@ -62,7 +63,7 @@ class IgnoredOutages(SystemTest):
         entries = {f"k{number}": number for number in range(20)}
         eventually(lambda: cache.set_many(entries) == [], "all are stored")
         topology = cache.client.topology()
-        dead = [key for key in entries if topology.shards[topology.owners[slot_of(f"django/:1:{key}".encode())]].name == "s2"]
+        dead = [key for key in entries if shard_name(topology, f"django/:1:{key}".encode()) == "s2"]
         cluster.kill("b")
         eventually(lambda: cache.get_many(entries).keys() == entries.keys() - dead, "the other shard serves")
         eventually(lambda: cache.set_many(entries) == dead, "the other shard is written")

@@ -8,6 +8,7 @@ from unittest import mock
 
 import distrikv
 from distrikv.http import watch_requests
+from key_shards import shard_name
 from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
@@ -74,7 +75,7 @@ class UnreachableNodes(SystemTest):
         nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         client, reader = (self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S)) for _ in range(2))
         topology, keys = client.topology(), [b"k%d" % number for number in range(30)]
-        healthy = [key for key in keys if topology.shards[topology.owners[distrikv.slot_of(key)]].name == "s1"]
+        healthy = [key for key in keys if shard_name(topology, key) == "s1"]
         batch = [*map(distrikv.increment, keys), distrikv.get(healthy[0])]
         client.get_many(keys)
         for total, fail, recover in (b"1", nodes.freeze, nodes.thaw), (b"2", nodes.kill, nodes.start):
@@ -94,7 +95,7 @@ class UnreachableNodes(SystemTest):
         nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         client = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S))
         topology = client.topology()
-        keys = {topology.shards[topology.owners[distrikv.slot_of(key)]].name: key for key in (b"k%d" % n for n in range(30))}
+        keys = {shard_name(topology, key): key for key in (b"k%d" % n for n in range(30))}
         batch = [distrikv.increment(keys["s2"]), distrikv.increment(keys["s1"])]
         for fail, recover in (nodes.freeze, nodes.thaw), (nodes.kill, nodes.start):
             client.delete_many(keys.values())

@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import distrikv
+from key_shards import shard_name
 from nodes import PATIENCE_S, eventually
 from slow_link_test import SlowLinkTest
 
@@ -20,7 +21,7 @@ class PythonRefusals(SlowLinkTest):
         self.client = self.enterContext(distrikv.Client(self.nodes.rpc("a")))  # only the default timeout allows for transfers
         topology, keys = self.client.topology(), {}
         for key in (b"%d" % number for number in range(4000)):
-            keys.setdefault(topology.shards[topology.owners[distrikv.slot_of(key)]].name, []).append(key)
+            keys.setdefault(shard_name(topology, key), []).append(key)
         self.lease = self.nodes.http("a", "POST", f"/v1/leases?ttl=10m&key={keys['dead'][0].decode()}").body.decode().strip()
         self.key, self.puts = keys["s0"].pop(), [distrikv.put(key, "v", lease=self.lease) for key in keys["s0"][:300]]
         self.nodes.kill("b")
