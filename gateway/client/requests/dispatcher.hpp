@@ -59,7 +59,7 @@ class Dispatcher {
   void cancel(Ticket ticket);
   /// Says when the caller will cancel the batch, so that no refused write is sent again just before that.
   /// Once another thread sets `abandoned`, the batch is not retried, and what waits for a connection or a guard
-  /// is not sent. That flag may be null, and must last until the batch is complete.
+  /// is not sent, unless it is a wait. That flag may be null, and must last until the batch is complete.
   void plan_cancel(Ticket ticket, Time at, const std::atomic<bool>* abandoned);
   /// For a caller that keeps its own deadlines. See Recovery::extension().
   std::optional<Time> extension(Ticket ticket, Clock::duration silence);
