@@ -150,6 +150,19 @@ class Inverse(UndoCommandTest):
         self.assertEqual((self.undo()["kept"], self.contents()), (0, {b"session": b"new"}))
         self.assertTrue(0 < self.ttl_ms("session") < 3_598_000)
 
+    def test_a_ttl_that_the_restore_changed_a_little_is_undone_once(self) -> None:
+        self.start()
+        ttls = {"shortened": 3640, "lengthened": 3560}
+        for key in ttls:
+            self.client.put(key, "same", ttl=3600)
+        self.back_up()
+        for key, ttl in ttls.items():
+            self.client.put(key, "same", ttl=ttl)
+        self.file = self.restore(*EXACT)["undo"]["path"]
+        self.assertEqual(self.undo()["restored"], 2)
+        again = self.undo()
+        self.assertEqual((again["equal"], again["restored"]), (2, 0))
+
     def test_it_finishes_under_a_quota_that_both_states_fit(self):
         self.start(second_node="b")
         large = b"v" * 12_000

@@ -1,6 +1,7 @@
 #include "gateway/cli/restore/key_comparison.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "gateway/cli/data/key_reads.hpp"
@@ -86,6 +87,16 @@ bool is_as_before(const OperationResult& found, const Operation& saved, const Un
                                             has_deadline_of(found, saved.ttl.ms, age_ms));
 }
 
+/// If the restore only shortened a TTL, the saved record can look like its delayed write. The nearer deadline
+/// decides.
+bool has_saved_deadline(const OperationResult& found, const Operation& saved, const UndoNote& note,
+                        std::uint64_t age_ms) {
+  const auto distance_to = [&](std::uint64_t ttl_ms) {
+    return std::abs(static_cast<std::int64_t>(found.ttl_ms + age_ms - ttl_ms));
+  };
+  return distance_to(saved.ttl.ms) < std::min(distance_to(note.wrote_ttl_ms), backup::kClockToleranceMs);
+}
+
 ComparedKey compare_undo_key(Operation saved, const UndoNote& note, OperationResult found) {
   using State = ComparedKey::State;
   const std::uint64_t age_ms = std::max(unix_time_ms(), note.time_ms) - note.time_ms;
@@ -94,6 +105,8 @@ ComparedKey compare_undo_key(Operation saved, const UndoNote& note, OperationRes
   const bool should_exist = saved.code == OpCode::put && !is_overdue;
   if (!found.lease().empty()) return {State::changed, saved};
   if (!exists && !should_exist) return {State::equal, saved, {}, is_overdue};
+  if (exists && should_exist && holds_record(found, saved) && has_saved_deadline(found, saved, note, age_ms))
+    return {State::equal, saved};
   if (!is_as_restored(found, note, age_ms))
     return {is_as_before(found, saved, note, age_ms) ? State::equal : State::changed, saved};
   if (should_exist) {
