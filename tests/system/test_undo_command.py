@@ -152,7 +152,7 @@ class Inverse(UndoCommandTest):
 
     def test_a_ttl_that_the_restore_changed_a_little_is_undone_once(self) -> None:
         self.start()
-        ttls = {"shortened": 3640, "lengthened": 3560}
+        ttls = {"shortened": 3620, "lengthened": 3540}
         for key in ttls:
             self.client.put(key, "same", ttl=3600)
         self.back_up()
